@@ -234,25 +234,29 @@ impl Repair<'_> {
             Change::Join { .. } | Change::AddDevice { .. } => {
                 self.dropped.is_witnessed || self.kept.contains(&Grant::Device(request.signer()))
             }
-            Change::Retract { .. } => {
+            Change::Retract { .. } | Change::CreateTopic(_) => {
                 self.dropped.is_witnessed
                     || roster
                         .live_member_of(request.signer())
                         .is_some_and(|member| roster.is_admin(member))
             }
-            Change::AddAdmin(member) => self.dropped.is_witnessed && self.has_retracted(*member),
+            Change::AddAdmin(member) => {
+                self.dropped.is_witnessed && self.has_acted_as_admin(*member)
+            }
             change => change.can_be_carried(),
         }
     }
 
-    fn has_retracted(&self, member: MemberId) -> bool {
+    fn has_acted_as_admin(&self, member: MemberId) -> bool {
         let branch = &self.dropped.chain;
         let mut requests = branch.records[self.shared..]
             .iter()
             .filter_map(Record::request);
         requests.any(|request| {
-            matches!(request.change(), Change::Retract { .. })
-                && branch.roster.member_of(request.signer()) == Some(member)
+            matches!(
+                request.change(),
+                Change::Retract { .. } | Change::CreateTopic(_)
+            ) && branch.roster.member_of(request.signer()) == Some(member)
         })
     }
 

@@ -3,11 +3,11 @@
 
 use std::collections::BTreeSet;
 
-use osier_core::{MemberId, Timestamp};
+use osier_core::{MemberId, Timestamp, limit::TOPIC_NAME_BYTES_MAX};
 
 use super::{Place, Roster, manage::require_effect, signer::Signer};
 use crate::{
-    change::Change,
+    change::{Change, NewTopic, Readers},
     grant::Grant,
     limit::RECORDS_MAX,
     refusal::{Limited, Refusal, require_room},
@@ -22,12 +22,13 @@ impl Roster {
         (place, time): (Place, Timestamp),
     ) -> Result<BTreeSet<Grant>, Refusal> {
         let maker = self.member_of(request.signer());
+        let admin = maker
+            .filter(|member| self.was_admin(*member))
+            .ok_or(Refusal::NotAdmin);
         match request.change() {
-            // A retraction is final, whatever has become of its device or its admin.
+            // A retraction does not depend on what has become of its device or its admin.
             Change::Retract { topic, message } => {
-                let admin = maker
-                    .filter(|member| self.was_admin(*member))
-                    .ok_or(Refusal::NotAdmin)?;
+                let admin = admin?;
                 require_room(place.position, RECORDS_MAX, Limited::Records)?;
                 let listed = self
                     .topics
@@ -36,7 +37,14 @@ impl Roster {
                 require_effect(listed.retracted.insert(*message))?;
                 self.move_bases(Signer::Manager(admin), place);
             }
-            // It gives no role. It only shows that the member's retractions were an admin's.
+            // Nor do the messages of all members depend on the admin who has made their topic.
+            Change::CreateTopic(topic) => {
+                let admin = admin?;
+                require_room(place.position, RECORDS_MAX, Limited::Records)?;
+                self.carry_topic(admin, topic.clone())?;
+                self.move_bases(Signer::Manager(admin), place);
+            }
+            // It gives no role. It only shows that the member's retractions and topics were an admin's.
             Change::AddAdmin(member) => {
                 if maker != Some(self.owner) {
                     return Err(Refusal::NotOwner);
@@ -57,6 +65,26 @@ impl Roster {
             }
         }
         Ok(BTreeSet::new())
+    }
+
+    fn carry_topic(&mut self, maker: MemberId, mut topic: NewTopic) -> Result<(), Refusal> {
+        let id = topic.id(self.space, maker);
+        if self.require_unused_name(&topic.name).is_err() {
+            let suffix = format!("-{}", id.short());
+            topic.name.truncate(
+                topic
+                    .name
+                    .floor_char_boundary(TOPIC_NAME_BYTES_MAX - suffix.len()),
+            );
+            topic.name.push_str(&suffix);
+        }
+        if let Readers::Listed(members) = &mut topic.readers {
+            members.retain(|member| self.members.contains_key(member));
+        }
+        self.require_unused_id(id)?;
+        self.require_room_for_topic(&topic.name)?;
+        self.add_topic(id, topic);
+        Ok(())
     }
 
     fn was_admin(&self, member: MemberId) -> bool {

@@ -12,7 +12,7 @@ use super::{
     Topic, signer::Signer,
 };
 use crate::{
-    change::{Change, Readers},
+    change::{Change, NewTopic, Readers},
     grant::Grant,
     limit::DEVICE_LINK_LIFETIME_MS,
     record::DeviceCut,
@@ -95,17 +95,7 @@ impl Roster {
                 };
                 self.add_link(*key, kind, maker, lifetime_ms.map(around));
             }
-            Change::CreateTopic(new) => {
-                let topic = Topic {
-                    name: new.name.clone(),
-                    readers: new.readers.clone(),
-                    writers: new.writers,
-                    retracted: BTreeSet::new(),
-                    ended: BTreeMap::new(),
-                    loss: DeclaredLoss::default(),
-                };
-                self.topics.insert(new.id(self.space, maker), topic);
-            }
+            Change::CreateTopic(new) => self.add_topic(new.id(self.space, maker), new.clone()),
             Change::RenameTopic { topic, name } => self.topic_mut(*topic).name.clone_from(name),
             Change::AddReader { topic, member } => _ = self.readers_mut(*topic).insert(*member),
             Change::Retract { topic, message } => {
@@ -181,6 +171,18 @@ impl Roster {
                 }
             }
         }
+    }
+
+    pub(super) fn add_topic(&mut self, id: TopicId, new: NewTopic) {
+        let topic = Topic {
+            name: new.name,
+            readers: new.readers,
+            writers: new.writers,
+            retracted: BTreeSet::new(),
+            ended: BTreeMap::new(),
+            loss: DeclaredLoss::default(),
+        };
+        self.topics.insert(id, topic);
     }
 
     pub(super) fn add_member(&mut self, id: MemberId, recovery: LinkKey, place: Place) {

@@ -127,10 +127,7 @@ impl Roster {
     }
 
     fn permit_topic(&self, maker: MemberId, topic: &NewTopic) -> Result<(), Refusal> {
-        let id = topic.id(self.space, maker);
-        if self.topics.contains_key(&id) || self.removed_topics.contains(&id) {
-            return Err(Refusal::KeyUsed);
-        }
+        self.require_unused_id(topic.id(self.space, maker))?;
         if !topic.readers.includes(maker) {
             return Err(Refusal::NotReader);
         }
@@ -139,11 +136,22 @@ impl Roster {
                 self.known_member(*member)?;
             }
         }
-        self.require_unused_name(&topic.name)?;
+        self.require_room_for_topic(&topic.name)
+    }
+
+    pub(super) fn require_unused_id(&self, id: TopicId) -> Result<(), Refusal> {
+        if self.topics.contains_key(&id) || self.removed_topics.contains(&id) {
+            return Err(Refusal::KeyUsed);
+        }
+        Ok(())
+    }
+
+    pub(super) fn require_room_for_topic(&self, name: &str) -> Result<(), Refusal> {
+        self.require_unused_name(name)?;
         require_room(self.topics.len(), SPACE_TOPICS_MAX, Limited::Topics)
     }
 
-    fn require_unused_name(&self, name: &str) -> Result<(), Refusal> {
+    pub(super) fn require_unused_name(&self, name: &str) -> Result<(), Refusal> {
         if self.topics.values().any(|topic| topic.name == name) {
             return Err(Refusal::NameUsed);
         }
