@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use osier_core::{
-    Control, Cut, EntryHash, Manifest, NodeId, Seq, SpaceTopic, Timestamp, Writing,
+    Control, Cut, EntryHash, Manifest, NodeId, Seq, SpaceTopic, Timestamp, WriteAccess, Writing,
     limit::SPACE_TOPICS_MAX,
 };
 use osier_session::{Lsn, View, ViewError, stored_entry, tips_of};
@@ -95,16 +95,10 @@ impl<'a> Branches<'a> {
         let Some(&in_force) = records.last() else {
             return Ok(None);
         };
-        let mut latest = in_force;
-        for &record in records {
-            if !self.may_precede(record, in_force)? && record.time >= latest.time {
-                latest = record;
-            }
-        }
-        // Whoever has signed that grant did not know of the revocation, so a person must lift it.
-        let would_lift = in_force.is_revocation() && !latest.is_revocation();
-        if latest.control != in_force.control && !would_lift {
-            return Ok(Some(latest));
+        if let Some(rival) = self.rival_of(in_force, records)?
+            && rival.outranks(in_force)
+        {
+            return Ok(Some(rival));
         }
         // A space copies a revocation only into the topics that it has heard of (`ENT-231`).
         for (list, _) in lists {
@@ -115,6 +109,32 @@ impl<'a> Branches<'a> {
             }
         }
         Ok(None)
+    }
+
+    /// The last word of the other branches, unless it has been repeated already.
+    fn rival_of<'r>(
+        &self,
+        in_force: &Record,
+        records: &[&'r Record],
+    ) -> Result<Option<&'r Record>, ViewError> {
+        let mut known = Vec::new();
+        let mut rivals = Vec::new();
+        for &record in records {
+            if self.may_precede(record, in_force)? && !self.was_lost_at(record, in_force)? {
+                known.push(record);
+            } else {
+                rivals.push(record);
+            }
+        }
+        let is_repeated = |rival: &Record| {
+            known.iter().any(|record| {
+                record.time >= rival.time && record.control.leave() == rival.control.leave()
+            })
+        };
+        Ok(rivals
+            .into_iter()
+            .max_by_key(|rival| rival.time)
+            .filter(|rival| !is_repeated(rival)))
     }
 
     fn copy_of(&self, record: &Record, writing: Writing) -> Vec<Control> {
@@ -229,6 +249,22 @@ impl<'a> Branches<'a> {
 }
 
 impl Record {
+    /// Neither was signed with knowledge of the other, so only a person may loosen a revocation.
+    fn outranks(&self, in_force: &Self) -> bool {
+        match (self.cut(), in_force.cut()) {
+            (Some(own), Some(other)) => own.last() < other.last(),
+            (None, Some(_)) => false,
+            (_, None) => self.time > in_force.time && self.control != in_force.control,
+        }
+    }
+
+    fn cut(&self) -> Option<Cut> {
+        match self.control.leave()? {
+            (_, WriteAccess::UpTo(cut)) => Some(cut),
+            (_, WriteAccess::All) => None,
+        }
+    }
+
     const fn is_revocation(&self) -> bool {
         matches!(self.control, Control::Revoke { .. })
     }

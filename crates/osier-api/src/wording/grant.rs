@@ -45,7 +45,7 @@ pub(crate) fn revoked(target: &GrantTarget, node: NodeId, was_granted: bool) -> 
     let mut sentences = vec![if was_granted {
         format!("Revoked {node} in {name:?}; members apply this as they sync.")
     } else {
-        format!("{node} had no grant in {name:?}, so it loses none.")
+        format!("{node} had no grant in {name:?}, so it loses no right.")
     }];
     match &target.reach {
         GrantReach::Topic(Writing::Granted) => {

@@ -28,11 +28,11 @@ pub(crate) const fn trouble(membership: Membership, halt: Option<Halt>) -> Optio
         ),
         (_, Some(_)) => Some(
             "Nothing can be written: the space has a new server, and this node does not have its roster yet. \
-             If that lasts, the new roster does not list it: a device needs a new link, and a former server should run until members see no loss.",
+             If that lasts, the new roster does not list it: a device needs a new link, and a former server should run until the owner's status no longer waits for it.",
         ),
         (Membership::Unlisted, None) => Some(
             "The roster does not list this node, so it gets nothing new. \
-             A device needs a new link. A former server hands over what it has, so keep it running until members see no loss.",
+             A device needs a new link. A former server hands over what it has, so keep it running until the owner's status no longer waits for it.",
         ),
         (_, None) => None,
     }

@@ -136,7 +136,7 @@ async fn revoke_in(
             _ if count()? < set_aside_before => {
                 " That entry counts now, and so do those that lead to it."
             }
-            _ => " Where writing needs a grant, its later entries are removed.",
+            _ => " Where writing needs a grant, its later entries are set aside.",
         });
     }
     Ok(answer)

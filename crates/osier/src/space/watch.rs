@@ -110,7 +110,7 @@ pub struct SpaceMember {
 enum Change {
     History(TopicId, TopicHistory),
     Manifest,
-    Revocation(TopicId),
+    Access(TopicId),
     /// For a stream with messages, with its topic and the resume point after it.
     Update(TopicId, Cursor, Box<SpaceUpdate>),
     Broken(Error),
@@ -349,8 +349,8 @@ impl SpaceWatch {
                 self.read_manifest().await?;
                 self.space.copy_after_fork()?;
             }
-            Change::Revocation(id) if id == self.space.id() => self.space.copy_after_fork()?,
-            Change::Revocation(_) => {}
+            Change::Access(id) if id == self.space.id() => self.space.copy_after_fork()?,
+            Change::Access(_) => {}
             Change::Update(id, cursor, update) if self.is_listed(id) => {
                 self.delivered.set(id, cursor);
                 if let (Some(retractions), SpaceUpdate::Message(message)) =
@@ -565,7 +565,7 @@ async fn change_in(topic: &Topic, at: Cursor, event: Event) -> Option<Change> {
             // Reading the list again for each of a thousand grants would take quadratic time.
             match Control::of(&entry)? {
                 Control::Space(_) => Some(Change::Manifest),
-                Control::Revoke { .. } => Some(Change::Revocation(topic.id())),
+                Control::Grant { .. } | Control::Revoke { .. } => Some(Change::Access(topic.id())),
                 _ => None,
             }
         }

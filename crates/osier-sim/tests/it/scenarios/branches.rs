@@ -105,6 +105,27 @@ fn a_lost_revocation_stands_until_the_owner_has_seen_it() {
     assert_eq!((may_write(&world), written(&world)), ([true; 3], [3; 2]));
 }
 
+#[test]
+fn of_two_revocations_the_stricter_stands() {
+    for (lost_back, later_back, padding) in [(2, 0, 0), (2, 0, 20), (0, 2, 0)] {
+        let mut world = granted();
+        write(&mut world, WRITER, 3);
+        let writer = world.node_id(WRITER);
+        fork(
+            &mut world,
+            |world| world.revoke(0, writer, lost_back),
+            |world| {
+                write(world, OWNER, padding);
+                world.revoke(0, writer, later_back);
+            },
+        );
+        assert_eq!(written(&world), [1; 2]);
+        world.take_set_aside(0);
+        settle(&mut world);
+        assert_eq!(written(&world), [3; 2]);
+    }
+}
+
 /// `ENT-212`.
 #[test]
 fn a_lost_order_to_erase_spares_what_was_delivered_since() {
