@@ -111,6 +111,10 @@ pub type StoreKey = (NodeId, StoreId);
 
 /// News of other nodes.
 impl Ledger {
+    pub fn is_own(&self, node: NodeId) -> bool {
+        node == self.own.node()
+    }
+
     /// Remembers a checkpoint, whoever delivered it (`CMP-206`).
     pub fn learn(&mut self, heard: &Heard) {
         self.add(heard);

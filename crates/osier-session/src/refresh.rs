@@ -151,6 +151,8 @@ pub struct Refreshed {
     pub floor: Option<Timestamp>,
     /// How many entries the cache had when the refresh began.
     pub held: u64,
+    /// How many of those are of other authors, and were unknown to the provider.
+    pub lacked: u64,
     /// The new entries, in the provider's log order.
     pub entries: Vec<Verified<Entry>>,
     /// Entries that the cache no longer needs.

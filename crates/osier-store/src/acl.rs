@@ -29,6 +29,7 @@ use osier_view::Lsn;
 
 use self::walk::Walk;
 use crate::{
+    cache::kept,
     commit,
     commit::{
         batch::{CommittedTopic, InsertOutcome, TopicBatch},
@@ -140,7 +141,7 @@ fn apply<'b>(
     let withheld: BTreeSet<_> = decision.withheld.iter().map(|entry| entry.hash()).collect();
     let mut permitted = entries.to_vec();
     permitted.retain(|entry| !withheld.contains(&entry.hash()));
-    permitted.extend(decision.released);
+    permitted.extend_from_slice(&decision.released);
     let mut report = commit::insert(topic, &permitted)?;
 
     // Callers expect one outcome per batch entry, in batch order. The rest were released.
@@ -152,9 +153,11 @@ fn apply<'b>(
             report.entries.extend(outcomes.next());
         }
     }
-    for (hash, outcome) in outcomes {
-        if let InsertOutcome::New(lsn) = outcome {
-            report.released.push((lsn, hash));
+    for ((hash, outcome), entry) in outcomes.zip(&decision.released) {
+        match outcome {
+            InsertOutcome::New(lsn) => report.released.push((lsn, hash)),
+            InsertOutcome::BelowFloor => kept::keep_rejected(topic, entry)?,
+            InsertOutcome::Duplicate | InsertOutcome::Withheld => {}
         }
     }
     report.released.sort_unstable();

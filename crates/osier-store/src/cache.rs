@@ -4,7 +4,7 @@
 //! has decided which entries count, so write access is not checked here. And its coverage begins
 //! where the row in `cache` says. `kept` decides what outlasts its place in the cache.
 
-mod kept;
+pub(crate) mod kept;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -47,6 +47,7 @@ pub(crate) fn run(txn: &mut WriteTxn<'_>, batch: &Batch) -> Result<Committed> {
         let no = topic::number_or_create(&mut txn.tables, &id)?;
         // Metadata goes first, because retention must recognise the batch's control entries.
         write_metadata(&mut txn.tables, no, part)?;
+        retraction::apply_new_devices(txn, &part.notes)?;
         // Control records alone can change the log: a grant releases quarantined entries, and a
         // revocation removes stored ones.
         let has_records = !part.controls.is_empty() || part.notes.iter().any(Note::changes_log);
@@ -54,6 +55,7 @@ pub(crate) fn run(txn: &mut WriteTxn<'_>, batch: &Batch) -> Result<Committed> {
             continue;
         }
         let topic = &mut TopicTxn::open(txn, id, no)?;
+        topic.me = part.spared;
         retraction::apply_roster(topic, &part.notes)?;
         let report = match acl::owner(topic.tables, no)? {
             _ if part.cache.is_some() || topic.tables.is_cache(no)? => cache::commit(topic, part)?,

@@ -119,6 +119,7 @@ impl Store {
         self.write("prune", |txn| {
             let no = txn.tables.number_or_unknown(&topic)?;
             let topic = &mut TopicTxn::open(txn, topic, no)?;
+            topic.me = unreplicated.map(|own| own.author);
             let pruned_before = topic.stats.pruned;
             let done = match floor::target(topic, now_ms, unreplicated)? {
                 Some(target) if !has_bucket && Some(target) > topic.stats.floor => {

@@ -28,7 +28,7 @@ use redb::{ReadableDatabase, ReadableTable};
 
 use self::authority::IN_ROSTER;
 pub(crate) use self::{
-    authority::{Authority, apply_roster},
+    authority::{Authority, apply_new_devices, apply_roster},
     due::is_any_due,
     quarantined::{erase_quarantined, without_retracted_text},
     search::apply_all,

@@ -3,11 +3,9 @@
 use std::collections::BTreeSet;
 
 use osier_core::TopicId;
-use osier_session::Demand;
+use osier_session::{Demand, OwnBudget};
 
-use crate::limit::{
-    CACHE_GROWTH_SHARE, CACHES_MAX, OWN_BYTES_KEPT_MAX, UNREAD_CACHE_BYTES_MAX, UNREAD_CACHES_SHARE,
-};
+use crate::limit::{CACHE_GROWTH_SHARE, CACHES_MAX, UNREAD_CACHE_BYTES_MAX, UNREAD_CACHES_SHARE};
 
 #[derive(Debug)]
 pub(crate) struct CacheBudget {
@@ -23,7 +21,7 @@ impl CacheBudget {
     pub(crate) const fn new(bytes: u64) -> Self {
         Self {
             bytes,
-            own_bytes: OWN_BYTES_KEPT_MAX,
+            own_bytes: OwnBudget::BYTES_MAX,
             topics: BTreeSet::new(),
             read: BTreeSet::new(),
         }

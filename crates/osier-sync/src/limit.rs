@@ -420,10 +420,6 @@ pub const SURVEYS_REPEATED_MAX: u8 = 3;
 /// Topics that a light node caches, each of which takes a subscription. Further ones are replicas.
 pub const CACHES_MAX: usize = 448;
 
-/// Bytes of its own entries that a light node keeps outside its caches: five years at a hundred messages of 350 bytes a
-/// day. Beyond it, overwritten values and the oldest messages go.
-pub const OWN_BYTES_KEPT_MAX: u64 = 64 * 1024 * 1024;
-
 /// What is cached of a topic that is not small, while only timelines read it: the first screen.
 pub const CACHE_SCREEN: CacheSize = CacheSize {
     entries: 50,

@@ -61,6 +61,11 @@ pub struct OwnBudget {
     pub outbox: Seq,
 }
 
+impl OwnBudget {
+    /// Five years at a hundred messages of 350 bytes a day. Beyond it, overwritten values and the oldest messages go.
+    pub const BYTES_MAX: u64 = 64 * 1024 * 1024;
+}
+
 /// The coverage of a cache with this floor.
 pub const fn cache_coverage(floor: Option<Timestamp>) -> Coverage {
     match floor {

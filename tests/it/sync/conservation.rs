@@ -187,6 +187,31 @@ fn a_restored_space_gets_its_lost_topic_back_without_a_writer_that_it_has_revoke
     assert_eq!(count(&owner, "mine"), 1);
 }
 
+/// ENT-243.
+#[test]
+fn a_lost_grant_of_a_space_reaches_a_later_topic() {
+    let [owner, member] = [(); 2].map(|()| Node::start());
+    owner.ok(&["space", "new", "club"]);
+    let mut away = None;
+    let owner = restored(owner, |owner| {
+        owner.ok(&["grant", "club", &member.id(), "--role", "writer"]);
+        member.ok(&[
+            "space",
+            "join",
+            owner.ok(&["space", "ticket", "club"]).trim(),
+        ]);
+        member.until_state("club", is_complete);
+        away = Some(member.stop());
+    });
+    owner.ok(&["topic", "declare-complete", "club", "--yes"]);
+    owner.ok(&["space", "topic", "club", TOPIC, "--writing", "granted"]);
+    let member = Node::start_in(away.unwrap());
+    wait_until("it is listed", || {
+        member.ok(&["topic", "ls"]).contains(TOPIC)
+    });
+    member.until_state(TOPIC, |state| state["may_write"] == true);
+}
+
 /// RET-6.
 #[test]
 fn the_owner_retracts_messages_that_are_set_aside() {
@@ -288,6 +313,33 @@ fn a_page_drops_a_revoked_writer_while_two_archives_differ() {
     owner.ok(&["revoke", TOPIC, &writer_id, "--after", "none"]);
     wait_until("it leaves the page", || !page().contains("spam"));
     assert_eq!(count(&second, "spam"), 1);
+}
+
+/// LGT-18.
+#[test]
+#[ignore = "needs root"]
+fn a_light_member_hands_over_what_it_took_by_gossip_before_it_evicts_that() {
+    let network = Network::new();
+    let owner = Node::start_of(&network.host(1), Folder::new());
+    let ticket = owner.new_topic(TOPIC);
+    owner.publish_lines(TOPIC, &lines("earlier", 1_200));
+    let [writer, reader] = [2, 3].map(|host| Node::joined(&network.host(host), &ticket, "light"));
+    let shows = |text| reader.ok(&["log", TOPIC, "--tail", "5"]).contains(text);
+    let _open = [&writer, &reader].map(|member| member.watch(TOPIC));
+    publish(&writer, "hello");
+    wait_until("they are linked", || shows("hello"));
+
+    network.cut(&[1], &[2, 3]);
+    let writer_id = writer.id();
+    reader.until_status(TOPIC, |status| reaches(status, &writer_id));
+    publish(&writer, "by gossip");
+    wait_until("it is shown", || shows("by gossip"));
+    writer.stop();
+    for _ in 0..48 {
+        owner.publish_lines(TOPIC, &lines("later", 25));
+    }
+    network.heal();
+    wait_until("the archive has it", || count(&owner, "by gossip") == 1);
 }
 
 /// LGT-9.

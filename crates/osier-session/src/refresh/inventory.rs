@@ -162,6 +162,10 @@ impl Inventory {
         let refreshed = Refreshed {
             floor: marker.floor,
             held: self.held.len() as u64,
+            lacked: surplus
+                .iter()
+                .filter(|place| place.author != self.me)
+                .count() as u64,
             entries: received,
             evicted,
             erased,

@@ -205,6 +205,7 @@ fn an_honest_refresh_fetches_uploads_and_evicts() {
     let expected = Refreshed {
         floor: Some(at(141)),
         held: 9,
+        lacked: 0,
         entries: theirs[8..].to_vec(),
         evicted: hashes(&[&own[..1], &theirs[2..5]].concat()),
         erased: Vec::new(),

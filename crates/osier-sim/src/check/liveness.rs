@@ -88,7 +88,9 @@ impl World {
         let state = self.state(node, core.topic)?;
         let can_outvote = matches!(state.rule, Rule::Quorum { .. } | Rule::StrictMajority);
 
-        for away in &state.synced?.away {
+        // A bucket's list is about the time of its upload, and `unsynced` judges such a verdict.
+        let synced = state.synced.filter(|synced| synced.as_of.is_none())?;
+        for away in &synced.away {
             let mut providers = state.providers.iter();
             let is_connected = providers.any(|other| other.node == away.node && other.connected);
             let with_key = self.nodes.iter().filter(|other| other.id == away.node);

@@ -43,6 +43,40 @@ pub(super) fn keep_own(
     trim(topic, me, budget)
 }
 
+/// While no archive serves it a cache, a light node prunes like a replay node (`LGT-2`). Its own entries outlast that too.
+pub(crate) fn keep_pruned(topic: &mut TopicTxn<'_, '_>, pruned: &[Lsn]) -> Result<()> {
+    if !pruned.is_empty()
+        && let Some(me) = light_node(topic)?
+    {
+        // Pending entries are not pruned.
+        let outbox = Seq::new(u64::MAX).expect("not zero");
+        keep_own(
+            topic,
+            me,
+            pruned,
+            OwnBudget {
+                bytes: OwnBudget::BYTES_MAX,
+                outbox,
+            },
+        )?;
+    }
+    Ok(())
+}
+
+/// The same for an entry that a new grant has released, and that lies below the floor.
+pub(crate) fn keep_rejected(topic: &mut TopicTxn<'_, '_>, entry: &Verified<Entry>) -> Result<()> {
+    if topic.me == Some(entry.signer()) && light_node(topic)?.is_some() {
+        let entry = retraction::without_retracted_text(topic, entry)?;
+        quarantine::set_aside(topic.tables, topic.no, &entry)?;
+    }
+    Ok(())
+}
+
+fn light_node(topic: &TopicTxn<'_, '_>) -> Result<Option<NodeId>> {
+    let is_light = topic.tables.is_light(topic.no)?;
+    Ok(topic.me.filter(|_| is_light))
+}
+
 /// `leaving` has the entries that are about to leave the log.
 pub(super) fn edit(
     topic: &mut TopicTxn<'_, '_>,

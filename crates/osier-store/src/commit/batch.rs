@@ -47,7 +47,7 @@ impl TopicBatch {
             controls,
             trust,
             cache,
-            // It has an effect only beside controls or an edit.
+            // It has an effect only if entries are removed, which takes a flush anyway.
             spared: _,
         } = self;
         // Older releases could not replay a record with any other note.
@@ -112,7 +112,7 @@ impl Batch {
     }
 
     /// Names this node. The quarantine takes all its entries that the batch revokes, because they may
-    /// be the only copies (`ENT-211`).
+    /// be the only copies (`ENT-211`). On a light node, it also takes those that are pruned.
     pub fn spare_author(&mut self, topic: TopicId, me: NodeId) {
         self.topic(topic).spared = Some(me);
     }

@@ -11,6 +11,7 @@ use osier_view::{Lsn, range_item};
 use redb::WriteTransaction;
 
 use crate::{
+    cache::kept,
     error::{Result, ensure},
     index::{
         author::Author,
@@ -43,6 +44,8 @@ pub(crate) struct TopicTxn<'a, 'txn> {
     pub(crate) no: TopicNo,
     pub(crate) stats: TopicStats,
     pub(crate) authors: BTreeMap<NodeId, Author>,
+    /// This node, if the caller has named it.
+    pub(crate) me: Option<NodeId>,
     /// Loaded on first use.
     index: Option<Arc<OrderIndex>>,
     index_changed: bool,
@@ -59,6 +62,7 @@ impl<'a, 'txn> TopicTxn<'a, 'txn> {
             id,
             no,
             authors: BTreeMap::new(),
+            me: None,
             index: None,
             index_changed: false,
         })
@@ -97,6 +101,7 @@ impl<'a, 'txn> TopicTxn<'a, 'txn> {
 
     /// Prunes entries with all their rows. The caller is responsible for tips.
     pub(crate) fn remove_entries(&mut self, lsns: &[Lsn]) -> Result<()> {
+        kept::keep_pruned(self, lsns)?;
         omitted::note_evicted(self, lsns.iter().copied())?;
         self.remove(lsns, false)
     }

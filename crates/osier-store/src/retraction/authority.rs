@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use osier_core::{Entry, EntryHash, NodeId, Note, Retraction};
 use osier_view::Lsn;
+use redb::ReadableTable;
 
 use crate::{
     commit::topic_txn::TopicTxn,
@@ -14,6 +15,7 @@ use crate::{
         key::{self, TopicNo},
         table::Scan,
     },
+    store::WriteTxn,
 };
 
 /// The position under which the table `retraction` lists a record of the roster. Its signer is nobody.
@@ -115,6 +117,43 @@ pub(crate) fn apply_roster(topic: &mut TopicTxn<'_, '_>, notes: &[Note]) -> Resu
         let key = key::retraction(topic.no, target, &NodeId::NOBODY, IN_ROSTER);
         if topic.tables.retraction.insert(&key, ())?.is_none() {
             super::apply(topic, *target, NodeId::NOBODY)?;
+        }
+    }
+    Ok(())
+}
+
+/// A cache can have a device's entries before the record that names its member. Its retractions are then judged again.
+pub(crate) fn apply_new_devices(txn: &mut WriteTxn<'_>, notes: &[Note]) -> Result<()> {
+    let mut devices = Vec::new();
+    for note in notes {
+        if let Note::Roster(step) = note {
+            devices.extend(step.devices.iter().map(|(device, _)| *device));
+        }
+    }
+    if devices.is_empty() {
+        return Ok(());
+    }
+    let mut caches = BTreeSet::new();
+    for row in txn.tables.cache.iter()? {
+        let no = TopicNo::new(u32::from_be_bytes(*row?.0.value()));
+        for device in &devices {
+            if txn.tables.head(no, device)?.is_some() {
+                caches.insert(no);
+            }
+        }
+    }
+    for no in caches {
+        let Some(ticket) = txn.tables.ticket(no)? else {
+            continue;
+        };
+        let records: Vec<(EntryHash, NodeId, Lsn)> = txn
+            .tables
+            .retraction
+            .keys(key::prefix(no))?
+            .collect::<Result<_>>()?;
+        let topic = &mut TopicTxn::open(txn, ticket.topic(), no)?;
+        for (target, signer, _) in records {
+            super::apply(topic, target, signer)?;
         }
     }
     Ok(())

@@ -170,7 +170,10 @@ impl Topic {
         if !control.is_empty() && !matches!(origin, Origin::Own(_)) {
             notes.extend(self.spared_writers(&entries, cx.me));
         }
-        let may_revoke = !control.is_empty() || cache.is_some() || !screening.notes.is_empty();
+
+        let may_prune = !entries.is_empty() && !self.is_whole();
+        let may_remove =
+            may_prune || !control.is_empty() || cache.is_some() || !screening.notes.is_empty();
         notes.extend(screening.notes.iter().cloned());
         let live = match origin {
             Origin::Own(_) => BTreeSet::new(),
@@ -199,7 +202,7 @@ impl Topic {
             batch,
             topic: self.id(),
             entries,
-            spared: may_revoke.then_some(cx.me),
+            spared: may_remove.then_some(cx.me),
             token,
             control,
             trust,

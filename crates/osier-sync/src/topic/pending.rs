@@ -236,7 +236,10 @@ impl Topic {
         for range in evidence.own_entries_held() {
             self.confirm(range.clone(), cx.me);
         }
-        if evidence.surplus() > 0 || !has_whole_snapshot(session) {
+        // A session that began before the first prune lists no entries, so another must.
+        let has_pruned_meanwhile =
+            evidence.coverage().is_complete() && !self.is_whole() && !self.is_light();
+        if evidence.surplus() > 0 || !has_whole_snapshot(session) || has_pruned_meanwhile {
             return;
         }
         let last = match self.write_denial(cx.me) {

@@ -24,14 +24,6 @@ impl Topic {
 
     /// The first local entry that must not be pruned. `None` if any may be.
     pub(super) fn unreplicated(&self, me: NodeId) -> Option<(NodeId, Seq)> {
-        // Until its first refresh is stored, a light node's store prunes like any other (`LGT-17`).
-        if self.is_light()
-            && !self.is_stored_as_cache()
-            && self.is_whole()
-            && self.excess_entries() <= UNREPLICATED_EXTRA_MAX
-        {
-            return Some((me, Seq::FIRST));
-        }
         let is_spared = self.role == Role::Replay
             && (self.excess_entries() <= UNREPLICATED_EXTRA_MAX || self.awaits_archive());
         is_spared.then(|| (me, self.outbox_start()))

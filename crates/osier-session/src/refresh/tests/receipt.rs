@@ -107,6 +107,7 @@ fn a_rejection_withdraws_only_offered_entries_of_others() {
     assert_eq!(outcome.archived, [3]);
     let expected = Refreshed {
         held: 11,
+        lacked: 2,
         rejected: hashes(&lacked[1..]),
         own_rejected: vec![seq(2)],
         quarantine: QuarantineEdit {

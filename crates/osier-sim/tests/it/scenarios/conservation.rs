@@ -302,5 +302,32 @@ fn a_light_node_keeps_what_it_has_delivered_in_a_refresh_that_it_could_not_store
     for _ in 0..10 {
         write(&mut world, MEMBER, 1);
     }
-    assert_eq!(world.read_log(MEMBER, 0, Lsn::START).len(), 11);
+    assert_eq!(
+        world.read_log(MEMBER, 0, Lsn::START).len() + world.set_aside(MEMBER, 0).len(),
+        11
+    );
+}
+
+/// `LGT-2`, `LGT-17`.
+#[test]
+fn a_light_node_keeps_its_writes_while_it_acts_as_a_replay_node() {
+    let mut world = running(&[NodeSpec::light(5)], |knobs| {
+        knobs.relays = 1;
+    });
+    for _ in 0..20 {
+        write(&mut world, MEMBER, 1);
+    }
+    publish_grant(&mut world, MEMBER, 100, Role::Replay);
+    for _ in 0..20 {
+        write(&mut world, SERVER, 1);
+    }
+    write(&mut world, MEMBER, 1);
+    world.run_for(30 * SEC);
+    no_violation(&world);
+    let logged = world
+        .stamps(MEMBER, 0)
+        .iter()
+        .filter(|(author, _)| *author == world.node_id(MEMBER))
+        .count();
+    assert_eq!(logged + world.set_aside(MEMBER, 0).len(), 21);
 }

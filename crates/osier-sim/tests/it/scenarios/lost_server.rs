@@ -276,6 +276,42 @@ fn a_lost_retraction_outlives_its_admin() {
 
 /// `ROS-23`.
 #[test]
+fn a_lost_topic_returns_without_its_admin_and_beside_a_namesake() {
+    let extra = |nonce| {
+        Change::CreateTopic(NewTopic {
+            nonce: [nonce; 16],
+            name: "é".repeat(64),
+            readers: Readers::All,
+            writers: Writers::Readers,
+        })
+    };
+    let mut world = club(NodeSpec::peer());
+    world.change_roster(
+        SERVER,
+        Change::AddAdmin(MemberId::from_bytes(*world.node_id(AUTHOR).as_bytes())),
+    );
+    world.change_roster(AUTHOR, extra(1));
+    world.run_for(5 * SEC);
+    let known = roster(&world, WITNESS).topics();
+    let lost = (0..=known.len())
+        .find(|number| {
+            known
+                .get(&world.topic(*number))
+                .is_some_and(|topic| topic.name.starts_with('é'))
+        })
+        .unwrap();
+    world.publish(WITNESS, lost, 3);
+    world.run_for(5 * SEC);
+    roll_back(&mut world);
+    assert!(world.replace_server(SERVER, SERVER));
+    world.remove_member(AUTHOR);
+    world.change_roster(SERVER, extra(2));
+    bring_back(&mut world, WITNESS);
+    assert_eq!(world.stored_count(SERVER, lost), 3);
+}
+
+/// `ROS-23`.
+#[test]
 fn a_join_and_a_topic_outlive_their_server() {
     let mut world = club(NodeSpec::peer());
     let invite = world.invite(SERVER, Some(10_000));
@@ -431,4 +467,27 @@ fn local_trust_ends_with_a_removal() {
         !matches!(step, Some(NextStep::ReachArchives(_))),
         "{step:?}"
     );
+}
+
+#[test]
+fn a_former_server_that_offloads_does_not_wait_for_what_it_has_lost() {
+    let spare = NodeSpec {
+        person: Person::SameAs(SERVER),
+        ..NodeSpec::archive()
+    };
+    let mut world = running(&[NodeSpec::light(5), NodeSpec::light(5), spare], |knobs| {
+        (knobs.closed, knobs.buckets, knobs.offloads) = (1, 1, 2);
+    });
+    world.stop(SPARE);
+    world.upload(SERVER);
+    world.act(&Action::BackUp { node: SERVER });
+    write(&mut world, SERVER, 60);
+    world.run_for(30 * SEC);
+    roll_back(&mut world);
+    bring_back(&mut world, WITNESS);
+    assert!(world.detail(SERVER, 0).unwrap().is_recovering);
+    bring_back(&mut world, SPARE);
+    assert!(world.replace_server(SPARE, SPARE));
+    world.run_for(90 * SEC);
+    assert!(!world.detail(SERVER, 0).unwrap().is_recovering);
 }

@@ -71,7 +71,12 @@ impl Topic {
 
     /// What the ledger says of a node, or of this node's earlier stores.
     pub(crate) fn account(&self, node: NodeId) -> Account {
-        if !self.is_whole() {
+        // A former archive could not declare lost what it has announced, and nobody counts on that any more.
+        let is_former_archive = self.closed.is_some()
+            && self.ledger.is_own(node)
+            && !self.is_barred()
+            && !self.answers_as_archive(node);
+        if !self.is_whole() || is_former_archive {
             return Account::Settled;
         }
         self.ledger.account(node, self.is_drained(node))

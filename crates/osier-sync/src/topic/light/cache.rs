@@ -39,6 +39,10 @@ pub(super) struct Cache {
     has_leftovers: bool,
     /// Whether it may have entries from a lost provider that the others lack.
     owes_handover: bool,
+    /// The archives that have confirmed own entries before their logs showed them.
+    pub(super) recipients: BTreeSet<NodeId>,
+    /// Whether the last trim was against a provider that lacked some of the cache.
+    was_trim_partial: bool,
     trim_at: Option<Instant>,
 }
 
@@ -56,6 +60,8 @@ impl Cache {
             share: 0,
             has_leftovers: false,
             owes_handover: false,
+            recipients: BTreeSet::new(),
+            was_trim_partial: false,
             trim_at: None,
         }
     }
@@ -115,6 +121,7 @@ impl Cache {
 
     /// Forgets the providers that are lost, and has the next refresh offer their entries to `heir` (`LGT-7`).
     pub(super) fn forget_lost(&mut self, heir: NodeId, is_lost: impl Fn(&NodeId) -> bool) {
+        self.owes_handover |= self.recipients.extract_if(.., &is_lost).count() > 0;
         let known = self.matched.get(&heir).copied();
         for (_, set) in self.matched.extract_if(.., |node, _| is_lost(node)) {
             self.owes_handover |= Some(set) != known;
@@ -126,13 +133,18 @@ impl Cache {
         self.grown.bytes += entries.iter().map(|entry| entry.size() as u64).sum::<u64>();
     }
 
-    /// `uncompared` entries have arrived since the refresh began.
+    /// `uncompared` entries have arrived since the refresh began. The provider's floor did not count the `lacked` ones either.
+    /// It has them now, so they call for one more trim.
     pub(super) fn on_trimmed(
         &mut self,
-        uncompared: u64,
+        mut uncompared: u64,
+        lacked: u64,
         has_leftovers: bool,
         budget: &CacheBudget,
     ) {
+        if !std::mem::replace(&mut self.was_trim_partial, lacked > 0) {
+            uncompared += lacked;
+        }
         let average_bytes = self.grown.bytes / self.grown.entries.max(1);
         self.grown = CacheSize {
             entries: uncompared,
@@ -169,5 +181,27 @@ impl Cache {
             cx.wake_at(TopicTimer::Trim, at);
         }
         is_due
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_trim_against_a_provider_that_is_behind_is_repeated_once() {
+        let budget = CacheBudget::new(1 << 20);
+        let mut cache = Cache::new(
+            LightSetup {
+                demand: Demand::New,
+                is_cache: true,
+            },
+            32,
+            AccessList::default(),
+        );
+        for is_repeated in [true, false] {
+            cache.on_trimmed(0, 30, false, &budget);
+            assert_eq!(cache.needs_trim(&budget), is_repeated);
+        }
     }
 }

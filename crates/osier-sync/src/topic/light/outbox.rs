@@ -171,6 +171,13 @@ impl Topic {
     /// Handles a receipt, of a delivery or a refresh.
     pub(crate) fn on_archived(&mut self, node: NodeId, positions: &[Seq], me: NodeId) {
         if self.confirms_entries(node) {
+            if let Some(light) = &mut self.light
+                && positions
+                    .iter()
+                    .any(|seq| !self.ledger.archived().contains(*seq))
+            {
+                light.cache.recipients.insert(node);
+            }
             for seq in positions {
                 self.confirm(*seq..=*seq, me);
             }

@@ -100,7 +100,9 @@ impl Topic {
         session.storing += 1;
         light.swarm.set_writers(&refreshed.writers);
         if refreshed.is_trimmed {
-            light.cache.on_trimmed(uncompared, has_leftovers, cx.budget);
+            light
+                .cache
+                .on_trimmed(uncompared, refreshed.lacked, has_leftovers, cx.budget);
         }
         if !light.cache.starts_over {
             let sent: BTreeSet<EntryHash> =
