@@ -399,10 +399,8 @@ impl RefreshClient {
         if let Some(conclusion) = &mut conclusion {
             conclusion.note(&answered, me, &*self.view)?;
         }
-        let own = answered.taken.iter().filter(|place| place.author == me);
-        self.channel.push(SessionOutput::Archived(
-            own.map(|place| place.seq).collect(),
-        ));
+        self.channel
+            .push(SessionOutput::Archived(upload.archived(&answered, me)));
         self.report_progress();
         Ok(self.upload(upload, conclusion, now)?)
     }

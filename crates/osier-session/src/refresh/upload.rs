@@ -22,6 +22,7 @@ pub(crate) struct Upload {
     unsent: VecDeque<Head>,
     /// The batch that awaits its receipt.
     sent: Vec<Head>,
+    rejected: BTreeSet<(NodeId, Seq)>,
 }
 
 /// One batch, as its receipt divides it.
@@ -92,11 +93,29 @@ impl Upload {
             return Err(Violation::MarkerRequest);
         }
         let named: BTreeSet<&EntryHash> = receipt.rejected.iter().collect();
-        let (rejected, taken) = self
+        let (rejected, taken): (Vec<Head>, _) = self
             .sent
             .drain(..)
             .partition(|place| named.contains(&place.hash));
+        self.rejected
+            .extend(rejected.iter().map(|place| (place.author, place.seq)));
         Ok(Answered { taken, rejected })
+    }
+
+    /// After a fork, a position has several entries. It stays pending until the provider has taken them all.
+    pub(super) fn archived(&self, answered: &Answered, me: NodeId) -> Vec<Seq> {
+        let own = answered.taken.iter().filter(|place| place.author == me);
+        let mut positions: BTreeSet<Seq> = own.map(|place| place.seq).collect();
+        positions.retain(|seq| !self.rejected.contains(&(me, *seq)));
+        for place in self
+            .urgent
+            .iter()
+            .chain(&self.unsent)
+            .filter(|place| place.author == me)
+        {
+            positions.remove(&place.seq);
+        }
+        Vec::from_iter(positions)
     }
 }
 

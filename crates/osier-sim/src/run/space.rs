@@ -77,6 +77,10 @@ fn insist(world: &mut World, what: &RosterCommand) {
 fn replace_server(world: &mut World) {
     let founder = world.knobs.founder();
     let server = world.any_server();
+    // One of the two must have the roster. If both have lost it, another node brings it.
+    world.run_while(AGREED_WITHIN, |world| {
+        world.roster(founder).is_none() && world.roster(server).is_none()
+    });
     if !world.replace_server(founder, server) {
         let last = world.replies.values().next_back().cloned();
         world.fail(format!(

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use osier_core::{EntryHash, NodeId, TopicId, Writing};
+use osier_core::{EntryHash, NodeId, Seq, TopicId, Writing};
 use osier_store::ControlRow;
 use osier_sync::{AccessList, Archived};
 
@@ -122,7 +122,8 @@ impl World {
             let known = self.access_at(&[0, index], topic);
             if self.is_cache(index, topic) && known.grant(self.node_id(index)) == Some(false) {
                 let allowed = known.revoked_after(self.node_id(index));
-                if self.archived(index, topic)?.pending(allowed) == 0
+                if self.archived(index, topic)?.pending(allowed)
+                    <= self.positions_signed_twice(index, core.topic)
                     && self.checks.excuses(Exemption::RevokedWriter)
                 {
                     continue;
@@ -153,6 +154,24 @@ impl World {
             }
         }
         None
+    }
+
+    /// A node that was rolled back signs them again, and may have lost write access by then.
+    fn positions_signed_twice(&self, node: NodeIndex, topic: usize) -> u64 {
+        let (view, me) = (self.view(node, topic), self.node_id(node));
+        let mut chain = view
+            .chain(&me, None, usize::MAX)
+            .expect("memory can be read");
+        let kept = view
+            .quarantined_chain(&me, Seq::FIRST)
+            .expect("memory can be read");
+        chain.extend(kept.iter().map(|place| (place.seq, place.hash)));
+        chain.sort_unstable();
+        chain.dedup();
+        chain
+            .windows(2)
+            .filter(|pair| pair[0].0 == pair[1].0)
+            .count() as u64
     }
 
     /// What the records on these disks say together.

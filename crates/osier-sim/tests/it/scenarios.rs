@@ -28,6 +28,7 @@ mod parked;
 mod pending;
 mod provider;
 mod quarantine;
+mod races;
 mod regression;
 mod relay;
 mod removal;

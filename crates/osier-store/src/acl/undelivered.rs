@@ -2,7 +2,7 @@
 
 use osier_core::{Entry, NodeId, Retraction, Seq, TopicId, Verified};
 
-use super::{access, quarantine};
+use super::{access, quarantine, walk::Walk};
 use crate::{
     Store, StoreError,
     commit::topic_txn::TopicTxn,
@@ -44,11 +44,15 @@ fn read(
     let Some(cut) = access::cut(tables, no, &me)? else {
         return Ok(Vec::new());
     };
+    // A node that was rolled back may have signed a position within the cut again.
+    let mut walk = Walk::new(cut);
+    let linked = walk.follow(tables, no, me, &[])?;
+    let counts = |seq, hash| linked.contains(&hash) || walk.tolerates(seq, hash, 0);
     // A cache has delivered entries in its quarantine, and undelivered ones in its log.
     let mut stored = Vec::new();
     let is_whole = tables.cache_floor(no)?.is_none() && tables.stats(no)?.floor.is_none();
     for place in quarantine::chain(tables, no, me, Seq::FIRST)? {
-        let is_outside = is_whole || !cut.covers(place.seq, place.hash);
+        let is_outside = is_whole || !counts(place.seq, place.hash);
         if is_outside && tables.find(no, &place.hash)?.is_none() {
             stored.extend(quarantine::get(tables, no, &place)?);
         }
@@ -58,7 +62,7 @@ fn read(
     {
         for row in tables.chain(no, head.number, 0..=u64::MAX)? {
             let (seq, lsn) = row?;
-            if !cut.covers(seq, tables.hash_at(no, lsn)?) {
+            if !counts(seq, tables.hash_at(no, lsn)?) {
                 stored.push(tables.entry_at(no, lsn)?);
             }
         }

@@ -10,7 +10,10 @@ use crate::{
     budget::CacheBudget,
     context::Context,
     input::LightSetup,
-    limit::{CACHE_GROWTH_SHARE, CACHE_SCREEN, CACHE_TRIMMED_AFTER, SMALL_TOPIC_CONTROLS_MAX},
+    limit::{
+        CACHE_GROWTH_SHARE, CACHE_HANDED_OVER_AFTER, CACHE_SCREEN, CACHE_TRIMMED_AFTER,
+        SMALL_TOPIC_CONTROLS_MAX,
+    },
     schedule::TopicTimer,
     topic::near_future,
 };
@@ -120,11 +123,23 @@ impl Cache {
     }
 
     /// Forgets the providers that are lost, and has the next refresh offer their entries to `heir` (`LGT-7`).
-    pub(super) fn forget_lost(&mut self, heir: NodeId, is_lost: impl Fn(&NodeId) -> bool) {
+    pub(super) fn forget_lost(
+        &mut self,
+        heir: NodeId,
+        is_lost: impl Fn(&NodeId) -> bool,
+        cx: &mut Context<'_>,
+    ) {
+        let was_owed = self.owes_handover;
         self.owes_handover |= self.recipients.extract_if(.., &is_lost).count() > 0;
         let known = self.matched.get(&heir).copied();
         for (_, set) in self.matched.extract_if(.., |node, _| is_lost(node)) {
             self.owes_handover |= Some(set) != known;
+        }
+        if self.owes_handover && !was_owed {
+            let at = *self
+                .trim_at
+                .insert(cx.after_jittered(CACHE_HANDED_OVER_AFTER));
+            cx.wake_at(TopicTimer::Trim, at);
         }
     }
 

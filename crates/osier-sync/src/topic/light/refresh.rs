@@ -50,7 +50,7 @@ impl Topic {
             return;
         };
         let is_lost = |node: &NodeId| self.peers.get(node).is_none_or(|peer| !peer.is_reached());
-        light.cache.forget_lost(provider, is_lost);
+        light.cache.forget_lost(provider, is_lost, cx);
         if light.cache.is_trim_due(cx) && self.has_room_to_ask(provider, cx.now) {
             self.open_quiet_session(provider, cx);
         }
