@@ -79,11 +79,11 @@ pub use input::{
     TopicReport, TopicSetup,
 };
 pub use inspection::{Inspected, Inspection};
-pub use review::Reviewed;
 // The driver and the application's library name these without depending on the policy.
 pub use osier_policy::{AccessList, Archived};
 pub use osier_policy::{Rank, Rule, RuleTextInvalid};
 pub use output::{AdmitSession, Commit, ControlRecord, OpenSession, Output, ReadBucket, Reply};
+pub use review::Reviewed;
 pub use session_driver::{Capacity, SessionAction, SessionCommand, SessionDriver, SessionInput};
 pub use sleep::has_slept;
 pub use space::{RosterCommand, TermPlan, further_devices};

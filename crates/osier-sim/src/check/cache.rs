@@ -33,12 +33,13 @@ impl World {
         let holdings = self.checks.holdings.entry((node, topic)).or_default();
         holdings.floor = view.summary().coverage.floor();
         let mut gone = Vec::new();
-        holdings.at.retain(|hash, at| {
+        holdings.at.retain(|hash, _| {
             let place = view.place(hash).expect("memory can be read");
             if place.is_none() {
                 gone.push(*hash);
             }
-            place == Some(*at)
+            // One that an earlier commit has moved, because it gained text, is not reported again.
+            place.is_some_and(|place| place <= holdings.last)
         });
         if let Some(watch) = self.checks.watches.get_mut(&(node, topic)) {
             // A fork is found again when its entries return.
