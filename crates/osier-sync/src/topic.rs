@@ -226,6 +226,7 @@ impl Topic {
         for head in setup.heads.iter().filter(|head| head.author != me) {
             own.add_dependency(*head);
         }
+        let is_archive = setup.role == Role::Archive || access::is_archive(&trust, me);
         let mut topic = Self {
             run: Run::new(ledger.sequence(), now.wall),
             ledger,
@@ -275,7 +276,7 @@ impl Topic {
             clock: MessageClock::new(setup.newest.map(|newest| newest.time)),
             refusal: None,
             recent: setup.newest.map(|newest| newest.time),
-            trickle: Trickle::new(now.at, setup.role == Role::Archive, random.next_u64()),
+            trickle: Trickle::new(now.at, is_archive, random.next_u64()),
             unauthentic: Unauthentic::default(),
             sequencer: Sequencer::new(random.next_u64()),
             ephemeral: TokenBucket::default(),

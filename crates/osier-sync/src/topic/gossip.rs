@@ -1,6 +1,6 @@
 //! Sends and receives gossip (`GOS-201`). It is best effort; sessions repair any loss.
 
-use osier_core::{Entry, NodeId, Role, SignedEntry, Verified, WireEntry, authenticate};
+use osier_core::{Entry, NodeId, SignedEntry, Verified, WireEntry, authenticate};
 use osier_session::{Gossip, GossipMessage, Summary, Watermark, decode_gossip, encode_gossip};
 
 use super::{Topic, ingest::Origin};
@@ -206,7 +206,7 @@ impl Topic {
             self.note_summary(signer, &theirs, cx.now);
         }
         if agree(&mine, &theirs) {
-            match self.weight_of(signer) {
+            match self.weight_of(signer, cx.me) {
                 WatermarkWeight::Enough => self.trickle.hear_enough(),
                 WatermarkWeight::Half => self.trickle.hear_consistent(),
                 WatermarkWeight::Nothing => {}
@@ -236,11 +236,11 @@ impl Topic {
     /// Members skip periodic comparisons only while they hear their archives, so only other
     /// archives may suppress an archive's watermark. For everyone else one archive's is enough,
     /// which keeps traffic per node independent of the swarm's size.
-    fn weight_of(&self, signer: NodeId) -> WatermarkWeight {
-        match (self.role, self.is_archive(signer)) {
-            (Role::Archive, true) | (Role::Peer | Role::Replay, false) => WatermarkWeight::Half,
-            (Role::Archive, false) => WatermarkWeight::Nothing,
-            (Role::Peer | Role::Replay, true) => WatermarkWeight::Enough,
+    fn weight_of(&self, signer: NodeId, me: NodeId) -> WatermarkWeight {
+        match (self.answers_as_archive(me), self.is_archive(signer)) {
+            (true, true) | (false, false) => WatermarkWeight::Half,
+            (true, false) => WatermarkWeight::Nothing,
+            (false, true) => WatermarkWeight::Enough,
         }
     }
 }

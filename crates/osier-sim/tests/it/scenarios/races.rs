@@ -97,3 +97,21 @@ fn a_light_node_that_was_rolled_back_writes_before_it_hears_of_its_revocation() 
     no_violation(&world);
     assert_eq!(world.detail(MEMBER, 0).unwrap().pending_entries, 2);
 }
+
+/// `GOS-204`. The members' watermarks must not suppress that of the server, which is their receipt.
+#[test]
+fn a_server_that_offloads_confirms_each_message_at_once() {
+    let mut world = running(
+        &[NodeSpec::peer(), NodeSpec::peer(), NodeSpec::peer()],
+        |knobs| {
+            (knobs.closed, knobs.buckets, knobs.offloads) = (1, 1, 2);
+        },
+    );
+    for _ in 0..10 {
+        (0..4).for_each(|node| world.stop(node));
+        (0..4).for_each(|node| world.start(node));
+        world.run_for(SEC);
+        write(&mut world, 1, 1);
+        assert_eq!(world.pending(1, 0), Some(0));
+    }
+}
