@@ -67,6 +67,19 @@ impl Cut {
             .map(|span| span.tip)
     }
 
+    /// The entries after which nothing counts up to a later span. They stay tips for as long as the cut lasts.
+    pub fn tips_before_gaps(&self) -> Vec<(Seq, EntryHash)> {
+        let mut tips = Vec::new();
+        let mut lowest_start: Option<u64> = None;
+        for span in self.0.iter().rev().filter(|span| span.entries() > 0) {
+            if lowest_start.is_some_and(|above_seq| above_seq > span.tip.0.get()) {
+                tips.push(span.tip);
+            }
+            lowest_start = Some(lowest_start.unwrap_or(u64::MAX).min(span.above_seq));
+        }
+        tips
+    }
+
     /// Whether an entry lies in a span. Only the links from the span's tip can show that it is no fork.
     pub fn covers(&self, seq: Seq, hash: EntryHash) -> bool {
         self.0

@@ -142,6 +142,15 @@ fn apply<'b>(
     let mut permitted = entries.to_vec();
     permitted.retain(|entry| !withheld.contains(&entry.hash()));
     permitted.extend_from_slice(&decision.released);
+    // A ring's tips depend on the cut, and the insertion revises those of each loaded author.
+    for (id, batch) in &authors {
+        if batch.access_changed
+            && topic.stats.floor.is_some()
+            && topic.tables.head(topic.no, id)?.is_some()
+        {
+            topic.author(*id)?;
+        }
+    }
     let mut report = commit::insert(topic, &permitted)?;
 
     // Callers expect one outcome per batch entry, in batch order. The rest were released.

@@ -17,7 +17,7 @@ mod unseen;
 
 use std::collections::{BTreeSet, btree_map::Entry};
 
-use osier_core::{EntryHash, Kind, OrderKey, Timestamp, TopicId};
+use osier_core::{EntryHash, Kind, NodeId, OrderKey, Timestamp, TopicId};
 use osier_view::{Lsn, MissingText, Summary};
 use serde::{Deserialize, Serialize};
 
@@ -27,10 +27,11 @@ pub use self::{
     unseen::Unseen,
 };
 use crate::{
+    acl::access,
     commit::topic_txn::TopicTxn,
     error::{Result, StoreError},
     index::{author::Author, frontier_tree},
-    schema::{key, table::Scan},
+    schema::{Tables, key, key::TopicNo, row::Tip, table::Scan},
     store::Store,
     topic::control,
 };
@@ -160,6 +161,12 @@ fn raise_floor(topic: &mut TopicTxn<'_, '_>, target: OrderKey) -> Result<bool> {
     Ok(floor == target)
 }
 
+/// The tips before the gaps of an author's cut. No archive fills those gaps, so it has these tips too (`STO-222`).
+fn lasting_tips(tables: &Tables<'_>, no: TopicNo, author: &NodeId) -> Result<Vec<Tip>> {
+    let cut = access::cut(tables, no, author)?;
+    Ok(cut.map(|cut| cut.tips_before_gaps()).unwrap_or_default())
+}
+
 /// Demotes the gap tips that the sweep left, and evicts those below the floor. The sweep misses
 /// tips that were in overflow when it passed them, or below the old floor.
 fn remove_gap_tips(topic: &mut TopicTxn<'_, '_>, floor: OrderKey) -> Result<()> {
@@ -167,8 +174,9 @@ fn remove_gap_tips(topic: &mut TopicTxn<'_, '_>, floor: OrderKey) -> Result<()> 
     let tables = &mut *topic.tables;
     let controls = BTreeSet::from_iter(control::retained(tables, no)?);
     let mut evicted = Vec::new();
-    for author in topic.authors.values_mut() {
-        for (_, hash) in author.remove_gap_tips(&mut tables.tip)? {
+    for (id, author) in &mut topic.authors {
+        let lasting = lasting_tips(tables, no, id)?;
+        for (_, hash) in author.remove_gap_tips(&mut tables.tip, &lasting)? {
             let lsn = tables.lsn_of(no, &hash)?;
             let is_record =
                 controls.contains(&hash) || tables.moderation_entry.contains(&key::log(no, lsn))?;
@@ -207,7 +215,9 @@ fn sweep(topic: &mut TopicTxn<'_, '_>, target: OrderKey) -> Result<(Vec<Lsn>, Or
         if controls.contains(&hash) || header.kind() == Kind::MODERATION {
             continue;
         }
-        if author.gap_tips().contains(&(seq, hash)) {
+        if author.gap_tips(&[]).contains(&(seq, hash))
+            && !lasting_tips(tables, no, &id)?.contains(&(seq, hash))
+        {
             author.remove_tip(&mut tables.tip, &hash, Some(seq))?;
         }
         // Tips stay below the floor, because the state hash is computed from them.

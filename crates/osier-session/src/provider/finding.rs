@@ -151,6 +151,12 @@ impl ProviderSession {
         self.plan_low_tips(&ours, theirs)
     }
 
+    /// Whether a replay node keeps this tip beside a later one (`STO-222`).
+    fn precedes_gap(&self, head: &Head) -> Result<bool, ViewError> {
+        let cut = self.view.cut(&head.author)?;
+        Ok(cut.is_some_and(|cut| cut.tips_before_gaps().contains(&(head.seq, head.hash))))
+    }
+
     /// Plans the tips, control records and retractions that the client needs but that lie below the
     /// window (`SES-209`).
     fn plan_low_tips(&mut self, ours: &[Head], theirs: &[Head]) -> Result<(), ViewError> {
@@ -176,6 +182,13 @@ impl ProviderSession {
             .symmetric_difference(&seen)
             .map(|head| head.author)
             .collect();
+        for head in held.difference(&seen) {
+            if self.precedes_gap(head)?
+                && !window::contains(Some(&window.floor), &self.stored(&head.hash)?.order_key())
+            {
+                low.insert(head.hash);
+            }
+        }
         let unseen: BTreeSet<NodeId> = unseen.iter().map(|head| head.author).collect();
         let records = if differing.is_empty() {
             Vec::new()

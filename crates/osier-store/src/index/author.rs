@@ -119,7 +119,8 @@ impl Author {
     }
 
     /// Tips that exist only because of gaps: all but the latest, unless the author has forked.
-    pub(crate) fn gap_tips(&self) -> Vec<Tip> {
+    /// The `lasting` ones are left out.
+    pub(crate) fn gap_tips(&self, lasting: &[Tip]) -> Vec<Tip> {
         if self.row.fork.is_some() {
             return Vec::new();
         }
@@ -127,14 +128,19 @@ impl Author {
             return Vec::new();
         };
         let tips = self.row.tips.iter().copied();
-        tips.filter(|(seq, _)| seq < latest).collect()
+        tips.filter(|tip| tip.0 < *latest && !lasting.contains(tip))
+            .collect()
     }
 
     /// Removes them, also those that have overflowed, and returns them.
-    pub(crate) fn remove_gap_tips(&mut self, table: &mut TipTable<'_>) -> Result<Vec<Tip>> {
+    pub(crate) fn remove_gap_tips(
+        &mut self,
+        table: &mut TipTable<'_>,
+        lasting: &[Tip],
+    ) -> Result<Vec<Tip>> {
         let mut removed = Vec::new();
         // Each removal may bring another tip out of overflow.
-        while let Some(&(seq, hash)) = self.gap_tips().first() {
+        while let Some(&(seq, hash)) = self.gap_tips(lasting).first() {
             self.remove_tip(table, &hash, Some(seq))?;
             removed.push((seq, hash));
         }

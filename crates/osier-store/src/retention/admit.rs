@@ -2,14 +2,15 @@
 //!
 //! The node dates its own new entries so that they are not below the floor (`STO-224`).
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use osier_core::{Entry, ForkProof, Kind, OrderKey};
+use osier_core::{Entry, EntryHeader, ForkProof, Kind, NodeId, OrderKey};
 
+use super::lasting_tips;
 use crate::{
     commit::{chain, pending::Pending, topic_txn::TopicTxn},
     error::{Cause, Result},
-    schema::{key, table::Scan},
+    schema::{key, row::Tip, table::Scan},
     topic::control,
 };
 
@@ -21,6 +22,10 @@ pub(crate) fn link_or_reject(
     floor: OrderKey,
 ) -> Result<Vec<ForkProof>> {
     let controls = BTreeSet::from_iter(control::retained(topic.tables, topic.no)?);
+    let mut lasting = BTreeMap::new();
+    for id in topic.authors.keys() {
+        lasting.insert(*id, lasting_tips(topic.tables, topic.no, id)?);
+    }
     let is_old = |key: OrderKey| key::clamp(&key) < floor && !controls.contains(&key.hash);
     let is_prunable =
         |entry: &Entry| is_old(entry.order_key()) && entry.header().kind() != Kind::MODERATION;
@@ -28,10 +33,13 @@ pub(crate) fn link_or_reject(
     // These may have been pruned before, and must not come back as tips.
     pending.reject_if(|_, entry| {
         let header = entry.header();
-        is_prunable(entry) && header.seq().get() <= topic.authors[&header.author()].row.dropped_seq
+        is_prunable(entry)
+            && header.seq().get() <= topic.authors[&header.author()].row.dropped_seq
+            && !lasting[&header.author()].contains(&(header.seq(), entry.hash()))
     });
     // Tips are known only after linking. A new entry below the floor is kept only if it is one.
     let mut superseded = chain::update_tips(topic, pending)?;
+    restore_lasting_tips(topic, pending, &lasting, &mut superseded)?;
     pending.reject_if(|at, entry| superseded[at] && is_prunable(entry));
     restore_last_tips(topic, pending)?;
 
@@ -40,7 +48,7 @@ pub(crate) fn link_or_reject(
     // The entries in a gap are either below the floor and never arrive, or arrive and supersede the
     // tip anyway.
     for (id, author) in &mut topic.authors {
-        for (seq, hash) in author.remove_gap_tips(&mut topic.tables.tip)? {
+        for (seq, hash) in author.remove_gap_tips(&mut topic.tables.tip, &lasting[id])? {
             if let Some(&at) = pending.positions.get(&hash) {
                 superseded[at] = true;
             } else {
@@ -66,6 +74,35 @@ pub(crate) fn link_or_reject(
         }
     }
     Ok(forked)
+}
+
+/// Before the cut, or beside later entries that were pruned, these were not taken for tips.
+fn restore_lasting_tips(
+    topic: &mut TopicTxn<'_, '_>,
+    pending: &mut Pending<'_>,
+    lasting: &BTreeMap<NodeId, Vec<Tip>>,
+    superseded: &mut [bool],
+) -> Result<()> {
+    for (id, author) in &mut topic.authors {
+        for &(seq, hash) in &lasting[id] {
+            // A cut can name any hash.
+            let is_named = |header: &EntryHeader| (header.author(), header.seq()) == (*id, seq);
+            match pending.positions.get(&hash) {
+                Some(&at) if is_named(pending.entries[at].header()) => superseded[at] = false,
+                None if topic
+                    .tables
+                    .find_header(topic.no, &hash)?
+                    .as_ref()
+                    .is_some_and(is_named) =>
+                {
+                    pending.demoted.remove(&(*id, (seq, hash)));
+                }
+                _ => continue,
+            }
+            author.add_tip(&mut topic.tables.tip, (seq, hash))?;
+        }
+    }
+    Ok(())
 }
 
 /// Every author needs a tip. If links don't follow seqs, a rejected entry can demote the last one.
