@@ -122,7 +122,7 @@ pub use proof::find_topic;
 pub use provider::{ProviderConfig, ProviderSession};
 pub use refresh::{
     CacheGoal, CacheSize, ChainSpan, Digest, HeldEntry, Receipt, Refresh, RefreshClient,
-    RefreshMarker, RefreshOrder, RefreshProvider, Refreshed, SpanContent,
+    RefreshMarker, RefreshOrder, RefreshProvider, Refreshed, SpanContent, quarantined_entry,
 };
 pub use replay::{Keep, ReplayNext, ReplayStep, SurveyRequest};
 pub use roster::{RosterOrder, RosterPart, RosterStream};

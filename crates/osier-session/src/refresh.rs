@@ -49,6 +49,7 @@ pub use self::{
     audit::{ChainSpan, HeldEntry, SpanContent},
     client::RefreshClient,
     provider::RefreshProvider,
+    upload::quarantined_entry,
 };
 pub(crate) use self::{inventory::Matched, upload::Upload};
 

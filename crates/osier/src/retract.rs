@@ -1,9 +1,7 @@
 //! Retracting a message (`specs/14-retraction.md`).
 
-use osier_core::{
-    Entry, EntryHash, Head, Kind, Label, NodeId, Retraction, Role, Seq, SignedEntry, Verified,
-};
-use osier_session::{Mark, View, ViewError, stored_entry};
+use osier_core::{Entry, EntryHash, Kind, Label, NodeId, Retraction, Role, Seq, Verified};
+use osier_session::{Mark, View, ViewError, quarantined_entry, stored_entry};
 
 use crate::{
     error::{Error, Result},
@@ -215,18 +213,6 @@ fn set_aside_entry(view: &dyn View, hash: EntryHash) -> Result<Option<Verified<E
         }
     }
     Ok(None)
-}
-
-fn quarantined_entry(view: &dyn View, place: &Head) -> Result<Option<Verified<Entry>>, ViewError> {
-    let parsed = view
-        .quarantined_entry(place)?
-        .map(SignedEntry::parse)
-        .transpose();
-    let entry = parsed.map_err(|error| ViewError {
-        doing: "reading an entry that is set aside",
-        cause: error.to_string(),
-    })?;
-    Ok(entry.map(SignedEntry::trust_stored))
 }
 
 fn is_value(entry: &Entry) -> bool {

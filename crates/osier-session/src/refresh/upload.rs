@@ -126,7 +126,8 @@ fn read(view: &dyn View, place: &Head) -> Result<Option<Verified<Entry>>, ViewEr
     }
 }
 
-pub(super) fn quarantined_entry(
+/// Reads an entry that is outside the log.
+pub fn quarantined_entry(
     view: &dyn View,
     place: &Head,
 ) -> Result<Option<Verified<Entry>>, ViewError> {
