@@ -28,6 +28,9 @@ pub enum Amendment {
     Return { topic: TopicId, former: NodeId },
     /// A listed node has connected with a release that cannot read this roster, or with one that can after that.
     Release { node: NodeId, is_outdated: bool },
+    /// *Strays*: devices that a dropped branch has admitted, and this one cannot. They get nothing, but an admin can take
+    /// what they have written.
+    Strays(BTreeSet<NodeId>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

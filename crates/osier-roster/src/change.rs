@@ -127,8 +127,8 @@ impl Change {
         }
     }
 
-    /// Whether a sequencer may record it again after a term has dropped it (`ROS-23`). Others could undo a later decision.
-    pub(crate) const fn can_be_carried(&self) -> bool {
+    /// Whether it is about joining. A sequencer may record those again as they are, after a term has dropped them (`ROS-23`).
+    pub(crate) const fn is_about_joining(&self) -> bool {
         matches!(
             self,
             Self::Join { .. }
@@ -136,8 +136,6 @@ impl Change {
                 | Self::OpenDeviceLink(_)
                 | Self::ReplaceRecovery(_)
                 | Self::Invite { .. }
-                | Self::CreateTopic(_)
-                | Self::Retract { .. }
         )
     }
 

@@ -31,6 +31,9 @@ pub const ARCHIVES_MAX: usize = 16;
 /// The readers or lost records that one request lists, which must fit in an envelope. More take further requests.
 pub const LISTED_MAX: usize = 256;
 
+/// Once a roster has this many strays, further ones need a witness. More joins than a server loses, and few records.
+pub(crate) const UNWITNESSED_STRAYS_MAX: usize = 256;
+
 /// A device link is shown on one screen and scanned from another.
 pub const DEVICE_LINK_LIFETIME_MS: u64 = 10 * 60 * 1_000;
 

@@ -204,6 +204,14 @@ impl Log {
             .sequencer
     }
 
+    pub fn latest_owner_key(&self) -> LinkKey {
+        self.latest_term()
+            .term()
+            .expect("it is a term")
+            .draft()
+            .owner_key
+    }
+
     pub fn latest_term(&self) -> &Record {
         let last = match &self.later_terms {
             Some(terms) => terms.last(),

@@ -90,8 +90,8 @@ pub enum Refusal {
         "by the rules of release 0.3.0, which this space still has, that would hide delivered messages; the owner must upgrade the space first (`osier space upgrade`)"
     )]
     NeedsUpgrade,
-    #[error("the messages that are set aside have changed; look at them again")]
-    SetAsideChanged,
+    #[error("the number of messages that are set aside is {0}; confirm that number")]
+    SetAsideChanged(u64),
 }
 
 /// What a limit counts (`ROS-13`). The order of variants is the wire format.

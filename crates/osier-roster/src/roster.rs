@@ -63,6 +63,8 @@ pub struct Roster {
     members: BTreeMap<MemberId, Member>,
     /// With those that were removed, because their messages stay their member's.
     devices: BTreeMap<NodeId, Device>,
+    /// See [`Amendment::Strays`](crate::Amendment::Strays). They belong to no member, so they can still join as any.
+    strays: BTreeSet<NodeId>,
     links: BTreeMap<LinkKey, Link>,
     closed_links: BTreeMap<LinkKey, LinkEnd>,
     /// With their addresses.
@@ -309,6 +311,15 @@ impl Roster {
         require_room(count + added - 1, KEYS_MAX, Limited::Keys)
     }
 
+    /// Every device that it has had, and the strays.
+    pub(crate) fn authors(&self) -> BTreeSet<NodeId> {
+        self.devices.keys().chain(&self.strays).copied().collect()
+    }
+
+    pub(crate) fn stray_count(&self) -> usize {
+        self.strays.len()
+    }
+
     fn known_member(&self, member: MemberId) -> Result<&Member, Refusal> {
         self.member(member).ok_or(Refusal::UnknownMember(member))
     }
@@ -381,6 +392,15 @@ impl Roster {
     /// The member that has written a device's messages, also after either was removed.
     pub fn member_of(&self, device: NodeId) -> Option<MemberId> {
         Some(self.devices.get(&device)?.member)
+    }
+
+    /// Likewise, but a stray writes under its own id. `None` for a node whose entries the space does not take.
+    pub fn author_of(&self, device: NodeId) -> Option<MemberId> {
+        let as_stray = self
+            .strays
+            .get(&device)
+            .map(|stray| MemberId::from_bytes(*stray.as_bytes()));
+        self.member_of(device).or(as_stray)
     }
 
     /// All devices that a member has had.

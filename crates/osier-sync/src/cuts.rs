@@ -92,7 +92,9 @@ impl Review {
             let WriteAccess::UpTo(cut) = roster.write_access(self.topic, device) else {
                 continue;
             };
-            let (cut, beyond) = if quarantined.contains(&device) || may_lack_part(view, &cut)? {
+            let (cut, beyond) = if roster.is_untaken_stray(self.topic, device) {
+                (cut, all_beyond(&Held::read(view, device)?)?)
+            } else if quarantined.contains(&device) || may_lack_part(view, &cut)? {
                 self.revise(&Held::read(view, device)?, &cut)?
             } else {
                 (cut, None)
@@ -139,6 +141,16 @@ impl Review {
         let is_worth_taking = beyond.entries > 0 && beyond.cut != revised;
         Ok((revised, is_worth_taking.then_some(beyond)))
     }
+}
+
+/// Leaves all that is held to the admins.
+fn all_beyond(held: &Held<'_>) -> Result<Option<Beyond>, ViewError> {
+    let (spans, _) = held.spans_from(held.places())?;
+    let beyond = Beyond {
+        entries: held.places().count() as u64,
+        cut: Cut::new(spans, CUT_SPANS_MAX),
+    };
+    Ok((beyond.entries > 0).then_some(beyond))
 }
 
 /// Spares the walk along a chain that is surely whole.

@@ -13,6 +13,9 @@ use crate::proof::Drained;
 
 pub(crate) const NO_CACHE: &str = "it keeps only recent history, so it cannot serve a light node";
 
+pub(crate) const SUPERSEDED: &str =
+    "the space has a later roster, which may not list it as an archive";
+
 pub(crate) fn cut(reason: CutReason) -> String {
     match reason {
         CutReason::Truncated { floor: Some(floor) } => {

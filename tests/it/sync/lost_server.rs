@@ -314,10 +314,111 @@ fn a_peer_that_has_missed_a_removal_passes_no_later_message_on() {
         .ok(&["space", "remove-member", "club", &removed_id]);
     drop(club.server);
 
+    publish(&club.owner, "the secret plan");
     let [removed, stale] = away.map(Node::start_in);
     wait_until("the peer gets messages", || {
         publish(&club.owner, "the secret plan");
         has(&stale, "the secret plan")
     });
+    wait_until("the removed device is told", || {
+        roster(&removed)["membership"] == "removed"
+    });
     assert!(!files_have(&removed.stop().path(), "the secret plan"));
+}
+
+/// CLO-5. Its ticket names only the old server, and the owner is gone before it returns.
+#[test]
+fn a_member_finds_a_replaced_server_through_its_peers() {
+    let club = Club::found();
+    let [absent, heir] = [club.admit(), club.admit()];
+    absent.until_state(TOPIC, |state| reaches(state, &heir.id()));
+    let light = light_member(&club.owner);
+    wait_until("it has the topic", || has(&light, "first"));
+    let away = [absent.stop(), light.stop()];
+    drop(club.server);
+    club.owner.ok(&[
+        "space",
+        "replace-server",
+        &recovery_link(&club.owner),
+        &token_of(&heir),
+    ]);
+    drop(club.owner);
+
+    let [absent, light] = away.map(Node::start_in);
+    wait_until("the peer knows the new server", || {
+        roster(&absent)["server"] == heir.id()
+    });
+    // It has met no member, so nobody in reach can tell it.
+    wait_until("the light member is told what to do", || {
+        light.ok(&["status"]).contains("osier space join")
+    });
+    light.ok(&[
+        "space",
+        "join",
+        heir.ok(&["space", "ticket", "club"]).trim(),
+    ]);
+    wait_until("it knows the new server", || {
+        roster(&light)["server"] == heir.id()
+    });
+}
+
+/// ROS-23. Removing the laptop closes its invite, so the join cannot be recorded again.
+#[test]
+fn the_owner_takes_the_messages_of_a_join_that_stays_lost() {
+    let club = Club::found();
+    let [heir, witness] = [club.admit(), club.admit()];
+    let (heir, recovery) = (heir.stop(), recovery_link(&club.owner));
+    let newcomer = club.admit();
+    publish(&newcomer, "just joined");
+    wait_until("it has spread", || has(&witness, "just joined"));
+    let witness = witness.stop();
+    drop((club, newcomer));
+
+    let (heir, laptop) = (Node::start_in(heir), Node::start());
+    laptop.ok(&["space", "replace-server", &recovery, &token_of(&heir)]);
+    laptop.ok(&["space", "keep-devices", "club"]);
+    let witness = Node::start_in(witness);
+    witness.ok(&[
+        "space",
+        "join",
+        laptop.ok(&["space", "ticket", "club"]).trim(),
+    ]);
+    wait_until("the owner is told", || {
+        roster(&laptop)["set_aside"][0]["entries"] == 1
+    });
+    follow_advice(&laptop, "settle");
+    wait_until("it counts", || {
+        has(&laptop, "just joined") && has(&witness, "just joined")
+    });
+}
+
+/// ROS-22, ROS-23. After the dismissal, the old server is no witness.
+#[test]
+fn a_late_old_server_brings_a_lost_joiner_and_a_topic_that_it_has_removed() {
+    let club = Club::found();
+    let [admin, removed] = [club.admit(), club.admit()];
+    club.owner
+        .ok(&["space", "role", "club", &admin.id(), "admin"]);
+    club.owner.ok(&["space", "topic", "club", "extra"]);
+    let owner = club.owner.stop();
+    let newcomer = light_member(&admin);
+    publish(&newcomer, "just joined");
+    wait_until("the server has it", || has(&club.server, "just joined"));
+    admin.ok(&["space", "rm", "club", "extra"]);
+    let id = removed.id();
+    drop((admin, removed, newcomer));
+    let old = club.server.stop();
+
+    let owner = Node::start_in(owner);
+    let _next = replace_server(&owner);
+    owner.ok(&["space", "remove-member", "club", &id]);
+    owner.ok(&["space", "dismiss-loss", "club"]);
+    let _old = Node::start_in(old);
+    wait_until("the owner is told of both", || {
+        let roster = roster(&owner);
+        roster["set_aside"][0]["entries"] == 1 && roster["suspended"].to_string().contains("extra")
+    });
+    wait_until("all is handed over", || {
+        roster(&owner)["awaits_old_server"] != true
+    });
 }

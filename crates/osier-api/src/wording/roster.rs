@@ -16,7 +16,7 @@ pub(crate) const fn trouble(membership: Membership, halt: Option<Halt>) -> Optio
     match (membership, halt) {
         (Membership::Removed, _) => Some(
             "This device is no longer in the space. It keeps what it has, and gets nothing new. \
-             To come back, it needs a new invite for one person, or a link of its member.",
+             To come back, it needs a new invite for one person, or a link of its member. If a lost server has removed it, the owner can also lift that suspension.",
         ),
         (_, Some(Halt::Forked)) => Some(
             "Nothing can be written: the server has signed two versions of the roster, as after a rollback. \
@@ -28,7 +28,8 @@ pub(crate) const fn trouble(membership: Membership, halt: Option<Halt>) -> Optio
         ),
         (_, Some(_)) => Some(
             "Nothing can be written: the space has a new server, and this node does not have its roster yet. \
-             If that lasts, the new roster does not list it: a device needs a new link, and a former server should run until the owner's status no longer waits for it.",
+             If that lasts, the new roster does not list it: a device needs a new link, and a former server should run until the owner's status no longer waits for it. \
+             An owner who has replaced the server with an outdated recovery link must do so again with the present one.",
         ),
         (Membership::Unlisted, None) => Some(
             "The roster does not list this node, so it gets nothing new. \

@@ -231,9 +231,14 @@ fn outcome(space: &str, change: &Change, devices: &[Hex], roster: &Roster) -> St
         Action::RemoveReader => format!("{member} gets nothing new of {topic}"),
         Action::RenameTopic => format!("renamed {topic} to {name}"),
         Action::AddArchive => format!("added the archive to {space}; it can read every topic"),
-        Action::RemoveArchive => format!("{node} gets nothing new of {space}"),
+        Action::RemoveArchive => format!(
+            "{node} gets nothing new of {space}, and nobody waits for it; a message that only it has received stays pending on its author's device"
+        ),
         Action::Move => format!("the server of {space} is now {}", roster.server.short()),
         Action::HandOver => format!("{member} owns {space}; the former owner stays an admin"),
+        Action::AcceptLosses if roster.halt.is_some() => {
+            format!("this node stays halted. {}", roster.text)
+        }
         Action::AcceptLosses if !roster.suspended.is_empty() => format!(
             "this node goes on without the lost changes of {space}; only the owner's --recovery-link lifts its suspensions"
         ),

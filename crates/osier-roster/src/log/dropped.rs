@@ -12,6 +12,7 @@ use crate::{
     amendment::Amendment,
     change::Change,
     grant::Grant,
+    limit::{LISTED_MAX, UNWITNESSED_STRAYS_MAX},
     record::{Body, Record},
     request::Request,
     roster::{LinkKind, Topic},
@@ -67,6 +68,12 @@ impl Log {
                 amendment: Amendment::Suspend { grants, .. },
                 ..
             } => grants.is_empty(),
+            Body::Amendment {
+                amendment: Amendment::Strays(devices),
+                ..
+            } => devices
+                .iter()
+                .all(|device| roster.author_of(*device).is_some()),
             // A sequencer finds these out again.
             Body::Amendment { .. } => true,
             Body::Term(_) | Body::Expiry { .. } => false,
@@ -164,6 +171,7 @@ impl Sequencer<'_> {
                 repair.suspend(record, removed, cut_of);
             }
         }
+        repair.name_strays();
         (
             repair.chain.records.split_off(self.log.records().len()),
             repair.writers,
@@ -217,6 +225,22 @@ impl Repair<'_> {
         }
     }
 
+    /// Their messages were delivered, and would otherwise vanish unnamed.
+    fn name_strays(&mut self) {
+        let mut strays = Vec::from_iter(self.dropped.chain.roster.authors());
+        strays.retain(|device| self.chain.roster.author_of(*device).is_none());
+        // A stolen server can invent any number, and must leave room for those that a witness brings.
+        if !self.dropped.is_witnessed {
+            strays.truncate(UNWITNESSED_STRAYS_MAX.saturating_sub(self.chain.roster.stray_count()));
+        }
+        for devices in strays.chunks(LISTED_MAX) {
+            self.amend(
+                self.sequencer.now,
+                Amendment::Strays(devices.iter().copied().collect()),
+            );
+        }
+    }
+
     /// A removal on this branch could not close a link that was only on the other.
     fn may_carry(&self, request: &Request) -> bool {
         let roster = &self.chain.roster;
@@ -243,7 +267,7 @@ impl Repair<'_> {
             Change::AddAdmin(member) => {
                 self.dropped.is_witnessed && self.has_acted_as_admin(*member)
             }
-            change => change.can_be_carried(),
+            change => change.is_about_joining(),
         }
     }
 

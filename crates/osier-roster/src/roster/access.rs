@@ -17,12 +17,12 @@ type ReliesOn<'a> = &'a dyn Fn(Grant) -> bool;
 impl Roster {
     /// `relies_on` says whether a grant of the roster counts. The space's control topic is for all its nodes.
     pub(crate) fn admits(&self, id: TopicId, node: NodeId, relies_on: ReliesOn<'_>) -> bool {
+        let topic = self.topics.get(&id).filter(|_| relies_on(Grant::Topic(id)));
         let relies_on = &|grant| relies_on(grant) && !self.is_suspended(grant);
         if id.as_bytes() == self.space.as_bytes() {
             return self.is_party(Recipient::Node(node), relies_on);
         }
-        let topic = self.topics.get(&id);
-        let Some(topic) = topic.filter(|_| relies_on(Grant::Topic(id))) else {
+        let Some(topic) = topic else {
             return false;
         };
         let reads = |member| match &topic.readers {
@@ -31,8 +31,10 @@ impl Roster {
                 members.contains(&member) && relies_on(Grant::Reader(id, member))
             }
         };
+        // The archives keep a suspended topic, so that it outlasts a change of server.
         self.is_archive(node, relies_on)
-            || self.reliable_member_of(node, relies_on).is_some_and(reads)
+            || !self.is_suspended(Grant::Topic(id))
+                && self.reliable_member_of(node, relies_on).is_some_and(reads)
     }
 
     /// Whether this chain gives a node a topic. A node joins such a topic even while a halt keeps it away, so that

@@ -8,7 +8,7 @@ use super::{LinkKind, Place, Roster, Topic, manage::require_effect, require_cuts
 use crate::{
     amendment::{Amendment, Beyond, Revision},
     grant::Grant,
-    limit::{MEMBER_REVISIONS_MAX, RECORDS_MAX},
+    limit::{KEYS_MAX, MEMBER_REVISIONS_MAX, RECORDS_MAX},
     record::DeviceCut,
     refusal::{Limited, Refusal, require_room},
 };
@@ -123,6 +123,21 @@ impl Roster {
                 require_effect(self.lacks_release(*node, *is_outdated))?;
                 self.outdated.insert(*node, *is_outdated);
             }
+            Amendment::Strays(devices) => {
+                require_effect(
+                    !devices.is_empty()
+                        && devices
+                            .iter()
+                            .all(|device| self.author_of(*device).is_none()),
+                )?;
+                require_room(
+                    self.strays.len() + devices.len() - 1,
+                    KEYS_MAX,
+                    Limited::Keys,
+                )?;
+                self.strays.extend(devices);
+                self.last_amendment = place;
+            }
         }
         Ok(BTreeSet::new())
     }
@@ -164,15 +179,24 @@ impl Roster {
             .get(topic)
             .ok_or(Refusal::UnknownTopic(*topic))?;
         let member = self
-            .member_of(*device)
+            .author_of(*device)
             .ok_or(Refusal::UnknownDevice(*device))?;
         let WriteAccess::UpTo(present) = self.write_access(*topic, *device) else {
             return Err(Refusal::WrongCuts);
         };
+        if present != *cut && self.is_untaken_stray(*topic, *device) {
+            return Err(Refusal::WrongCuts);
+        }
         require_effect(present != *cut || listed.beyond(*device) != beyond.as_ref())?;
         let count = self.revisions.get(&member).copied().unwrap_or(0);
         require_room(count, MEMBER_REVISIONS_MAX, Limited::Revisions)?;
         Ok(member)
+    }
+
+    /// Whether only an admin can make a device's entries count. Otherwise a sequencer could admit a writer.
+    pub fn is_untaken_stray(&self, topic: TopicId, device: NodeId) -> bool {
+        self.member_of(device).is_none()
+            && self.write_access(topic, device) == WriteAccess::UpTo(Cut::default())
     }
 
     fn suspend(
@@ -248,13 +272,16 @@ impl Roster {
             Some((_, count, is_dismissed)) if count == entries => {
                 require_effect(takes || !is_dismissed)
             }
-            Some(_) => Err(Refusal::SetAsideChanged),
+            Some((_, count, _)) => Err(Refusal::SetAsideChanged(count)),
             None => Err(Refusal::NoEffect),
         }
     }
 
     pub(super) fn settle(&mut self, (topic, device): (TopicId, NodeId), takes: bool) {
-        self.revisions.remove(&self.devices[&device].member);
+        let author = self
+            .author_of(device)
+            .expect("it has entries that are set aside");
+        self.revisions.remove(&author);
         let ended = self.topic_mut(topic).ended.entry(device).or_default();
         if let Some(taken) = ended.beyond.take_if(|_| takes) {
             ended.cut = taken.cut;
@@ -277,6 +304,11 @@ impl Roster {
             let has_cut = self.write_access(topic, *device) != WriteAccess::All;
             has_cut.then_some((*device, entries, ended.beyond == ended.dismissed))
         })
+    }
+
+    /// Whether a replaced sequencer has yet to hand something over.
+    pub fn awaits_handover(&self) -> bool {
+        self.topics.values().any(|topic| topic.loss.awaits_any())
     }
 
     pub fn is_suspended(&self, grant: Grant) -> bool {

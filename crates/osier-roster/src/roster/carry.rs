@@ -25,11 +25,12 @@ impl Roster {
         let admin = maker
             .filter(|member| self.was_admin(*member))
             .ok_or(Refusal::NotAdmin);
+        let room = require_room(place.position, RECORDS_MAX, Limited::Records);
         match request.change() {
             // A retraction does not depend on what has become of its device or its admin.
             Change::Retract { topic, message } => {
                 let admin = admin?;
-                require_room(place.position, RECORDS_MAX, Limited::Records)?;
+                room?;
                 let listed = self
                     .topics
                     .get_mut(topic)
@@ -40,7 +41,7 @@ impl Roster {
             // Nor do the messages of all members depend on the admin who has made their topic.
             Change::CreateTopic(topic) => {
                 let admin = admin?;
-                require_room(place.position, RECORDS_MAX, Limited::Records)?;
+                room?;
                 self.carry_topic(admin, topic.clone())?;
                 self.move_bases(Signer::Manager(admin), place);
             }
@@ -49,14 +50,14 @@ impl Roster {
                 if maker != Some(self.owner) {
                     return Err(Refusal::NotOwner);
                 }
-                require_room(place.position, RECORDS_MAX, Limited::Records)?;
+                room?;
                 require_effect(self.appointed.insert(*member))?;
             }
             change => {
                 let signer = self.signer(request.signer(), change)?;
                 // It may have been removed since it signed this.
                 let is_known_device = matches!(signer, Signer::Newcomer(_)) && maker.is_some();
-                if !change.can_be_carried() || is_known_device {
+                if !change.is_about_joining() || is_known_device {
                     return Err(Refusal::Stale);
                 }
                 let permit = self.permit_from(signer, request, time)?;

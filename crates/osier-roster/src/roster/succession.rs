@@ -44,6 +44,7 @@ impl Roster {
             is_upgraded: false,
             members: BTreeMap::new(),
             devices: BTreeMap::new(),
+            strays: BTreeSet::new(),
             links: BTreeMap::new(),
             closed_links: BTreeMap::new(),
             archives: BTreeMap::new(),

@@ -198,3 +198,23 @@ fn an_amendment_needs_the_upgrade_and_spares_the_owner_and_all_who_write() {
     assert!(amends(&mut club, suspend(Grant::Device(node(BOB)))));
     assert!(amends(&mut club, Amendment::Revise(vec![revision])));
 }
+
+/// `ROS-22`.
+#[test]
+fn a_sequencer_cannot_make_a_strays_entries_count() {
+    let (mut club, _) = parted();
+    assert!(!amends(&mut club, Amendment::Strays([node(BOB)].into())));
+    assert!(amends(
+        &mut club,
+        Amendment::Strays([node(STRANGER)].into())
+    ));
+    assert!(!club.roster().lists(node(STRANGER)));
+    let revision = Revision {
+        topic: club.topic("general"),
+        device: node(STRANGER),
+        cut: Cut::plain(Some(last_entry(&club.log))),
+        beyond: None,
+    };
+    assert!(!amends(&mut club, Amendment::Revise(vec![revision])));
+    club.join(STRANGER, INVITE).unwrap();
+}

@@ -205,8 +205,12 @@ impl World {
                     .roster()
                     .set_aside(topic)
                     .any(|(named, ..)| named == device);
-            let can_return =
-                log.roster().member_of(device).is_some() && core.nodes.iter().any(holds);
+            let is_known = log.roster().author_of(device).is_some()
+                || core
+                    .nodes
+                    .iter()
+                    .any(|node| self.checks.rosters.has_shown_request(*node, device));
+            let can_return = is_known && core.nodes.iter().any(holds);
             if !has_lost_server || can_return && !is_left_to_admins {
                 return Some(format!(
                     "durability: n{author} was told that {hash:?} is not pending, and n{sequencer} lacks it"

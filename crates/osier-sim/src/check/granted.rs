@@ -109,7 +109,7 @@ impl Checks {
         let knows_author = self
             .rosters
             .stored(node)
-            .is_some_and(|log| log.roster().member_of(self.known[hash].author).is_some());
+            .is_some_and(|log| log.roster().author_of(self.known[hash].author).is_some());
         (self.withdrawn.contains(hash) || knows_author && !self.allows(node, hash))
             && self.excuses(Exemption::Withdrawn)
     }

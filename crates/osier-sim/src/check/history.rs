@@ -2,7 +2,7 @@
 //! held long enough for others to learn of them. `property` has the bound that holds on any
 //! network.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{OrderKey, TopicId};
 use osier_session::Lsn;
@@ -30,6 +30,9 @@ pub(crate) struct History {
     first_join: Option<Time>,
     /// When the network first became unreliable.
     unreliable_since: Option<Time>,
+    /// Each node with the archives whose removal it knows. "Complete" speaks only of trusted archives, and a removal is how an
+    /// owner stops waiting for one.
+    removed: BTreeSet<(NodeIndex, NodeIndex)>,
 }
 
 impl History {
@@ -65,6 +68,10 @@ impl History {
         if let Some((_, end)) = uptimes.and_then(|uptimes| uptimes.last_mut()) {
             *end = Some(now);
         }
+    }
+
+    pub(super) fn archive_removed(&mut self, node: NodeIndex, archive: NodeIndex) {
+        self.removed.insert((node, archive));
     }
 
     pub(super) fn wiped(&mut self, node: NodeIndex) {
@@ -117,10 +124,14 @@ impl Checks {
         upto: Lsn,
     ) -> Option<String> {
         let first_join = self.history.first_join.unwrap_or(now);
-        self.history.archives.iter().find_map(|(archive, uptimes)| {
-            let known = self.history.known_until(now, uptimes).max(first_join);
-            self.lacks_as_of(known, *archive, (node, topic, upto))
-        })
+        self.history
+            .archives
+            .iter()
+            .filter(|(archive, _)| !self.history.removed.contains(&(node, **archive)))
+            .find_map(|(archive, uptimes)| {
+                let known = self.history.known_until(now, uptimes).max(first_join);
+                self.lacks_as_of(known, *archive, (node, topic, upto))
+            })
     }
 
     fn lacks_as_of(&self, time: Time, archive: NodeIndex, delivered: Cursor) -> Option<String> {

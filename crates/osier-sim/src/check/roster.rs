@@ -100,6 +100,14 @@ impl Rosters {
         self.first_shown[&record]
     }
 
+    /// Whether a node has shown anything that a device has asked for, such as its join.
+    pub(super) fn has_shown_request(&self, node: NodeIndex, device: NodeId) -> bool {
+        let records = self.shown.get(&node).into_iter().flat_map(BTreeMap::values);
+        records
+            .filter_map(Record::request)
+            .any(|request| request.signer() == device)
+    }
+
     /// The records of the calls that have succeeded.
     pub(super) fn acknowledged(&self) -> impl Iterator<Item = RecordHash> {
         self.calls.values().filter_map(|call| match call.result {
@@ -188,6 +196,15 @@ impl World {
         for other in self.others(node) {
             if !log.roster().archives().contains_key(&self.node_id(other)) {
                 self.checks.truth.forgot(node, Some(other));
+            }
+            let removal = Change::RemoveArchive(self.node_id(other));
+            if log
+                .records()
+                .iter()
+                .filter_map(Record::request)
+                .any(|request| *request.change() == removal)
+            {
+                self.checks.history.archive_removed(node, other);
             }
         }
         let Some(before) = before else {
@@ -370,8 +387,9 @@ pub(crate) fn reads(roster: &Roster, id: TopicId, node: NodeId) -> bool {
     if !roster.topics().contains_key(&id) {
         return id.as_bytes() == roster.space().as_bytes() && (is_archive || member.is_some());
     }
-    !roster.is_suspended(Grant::Topic(id))
-        && (is_archive || member.is_some_and(|member| is_reader(roster, id, member)))
+    is_archive
+        || !roster.is_suspended(Grant::Topic(id))
+            && member.is_some_and(|member| is_reader(roster, id, member))
 }
 
 pub(crate) fn writes(roster: &Roster, id: TopicId, node: NodeId) -> bool {

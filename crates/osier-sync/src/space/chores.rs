@@ -267,6 +267,10 @@ impl Space {
         }
         if records.is_empty() {
             self.chores.dropped.pop_front();
+        } else {
+            // This node may have set a stray's entries aside itself.
+            self.chores
+                .plan_review(self.topics.iter().copied(), sx.cx.now);
         }
         effects
             .cut_devices

@@ -163,6 +163,12 @@ impl RosterCommand {
                 Some(log),
             ) => {
                 let roster = log.roster();
+                // Such a term would lose against one that this node has heard of.
+                if log.latest_owner_key() != roster.owner_key()
+                    && LinkKey::of(owner_key) == roster.owner_key()
+                {
+                    return Err(roster_refusal(&Refusal::NotOwnerKey));
+                }
                 let mut draft = roster.next_term(cx.wall.as_millis().saturating_mul(1_000));
                 draft.sequencer = plan.sequencer.clone().unwrap_or(draft.sequencer);
                 draft.owner_key = plan.owner_key.unwrap_or(draft.owner_key);

@@ -105,10 +105,10 @@ impl Closed {
         admitted.map(|node| (*node, standing)).collect()
     }
 
-    /// `None` for a node that the roster has never listed as a device.
+    /// `None` for a node that the roster has never listed as a device or a stray.
     pub(super) fn write_access(&self, node: NodeId) -> Option<WriteAccess> {
         let roster = self.log.as_ref()?.roster();
-        roster.member_of(node)?;
+        roster.author_of(node)?;
         Some(roster.write_access(self.audience.topic(), node))
     }
 
@@ -351,8 +351,13 @@ impl Topic {
 
     /// Whether the space may go on without this node, so that what it holds proves nothing.
     pub(super) fn is_cut_off(&self) -> bool {
+        self.is_barred() || self.is_superseded()
+    }
+
+    /// Whether it has heard of a term whose records it lacks. The archives that it trusts may be none any more (`ROS-19`).
+    pub(super) fn is_superseded(&self) -> bool {
         let log = self.closed.as_ref().and_then(|closed| closed.log.as_ref());
-        self.is_barred() || log.is_some_and(|log| log.halt() == Some(Halt::Superseded))
+        log.is_some_and(|log| log.halt() == Some(Halt::Superseded))
     }
 
     /// What the roster leaves of any timeline's verdict.

@@ -175,12 +175,13 @@ impl Completion {
 impl Topic {
     /// Collects the policy's input.
     pub(super) fn facts(&self, me: NodeId, now: Instant) -> Facts<Drained> {
+        let is_superseded = self.is_superseded();
         // Every trusted node has a record, and none is evicted.
         let peers = self.peers.iter().filter(|(node, _)| **node != me);
         let providers = peers.map(|(node, peer)| {
             let facts = ProviderFacts {
                 trust: self.trust.trusted(*node),
-                connected: peer.is_connected() && !self.refuses_cache(*node),
+                connected: peer.is_connected() && !self.refuses_cache(*node) && !is_superseded,
                 outcome: peer.outcome.clone(),
                 ask_after: peer.retry_at,
                 account: self.account(*node),
@@ -291,7 +292,8 @@ impl Topic {
     /// Restarts the wait for a provider when the last trusted one leaves.
     fn update_provider_wait(&mut self, now: Instant) {
         let mut peers = self.peers.iter();
-        let has_provider = peers.any(|(node, peer)| peer.is_connected() && self.trusts(*node));
+        let has_provider = !self.is_superseded()
+            && peers.any(|(node, peer)| peer.is_connected() && self.trusts(*node));
         // A watcher that was told "behind" is already waiting, and one wait must not follow another.
         let behind = self.completion.behind.as_ref();
         let is_awaited = behind.is_some_and(|behind| behind.reported && behind.since < now)
@@ -512,6 +514,9 @@ impl Topic {
 
     /// Whether a trusted or awaited provider is answering, or has yet to be tried.
     fn has_active_provider(&self, waiting: &[NodeId]) -> bool {
+        if self.is_superseded() {
+            return false;
+        }
         let has_open_bucket = |node| self.buckets.get(node).is_some_and(RemoteBucket::is_open);
         waiting.iter().any(has_open_bucket)
             || self.peers.iter().any(|(node, peer)| {
@@ -527,7 +532,7 @@ impl Topic {
         if synced.as_of.is_some() {
             return self.valid_marker(synced.provider, cx.me).is_some();
         }
-        if synced.coverage.is_complete() && self.lacks_announced(cx) {
+        if self.is_superseded() || synced.coverage.is_complete() && self.lacks_announced(cx) {
             return false;
         }
         let Some(session) = synced.session else {
@@ -591,6 +596,7 @@ impl Topic {
             reason: reason.to_owned(),
         };
         match reason {
+            _ if self.is_superseded() => failed(reason::SUPERSEDED),
             _ if self.refuses_cache(node) => DegradedReason::Refused {
                 reason: reason::NO_CACHE.to_owned(),
             },

@@ -60,7 +60,7 @@ pub(super) fn of_roster(space: &str, roster: &Roster) -> Vec<String> {
         ));
         if role == RosterRole::Owner {
             let outlook = if roster.awaits_old_server {
-                "The old server has not handed over its history; start it if you can."
+                "The old server has not handed over its history; start it if you can. If you have removed it as a device, it must join again."
             } else {
                 "No old server has anything left to hand over, unless you have started an older copy of one."
             };
@@ -70,14 +70,22 @@ pub(super) fn of_roster(space: &str, roster: &Roster) -> Vec<String> {
         }
     }
     if role == RosterRole::Member {
+        if roster.set_aside.iter().any(|listed| !listed.dismissed) {
+            notices.push(format!("Some messages are not shown until an admin takes them; `osier space members {space}` lists them."));
+        }
         return notices;
     }
     for removal in &roster.suspended {
-        notices.push(format!("Suspended, because on a lost server {}. Repeat that; the owner lifts all suspensions with `osier space accept-losses {space} --recovery-link LINK`.", removal.text));
+        notices.push(format!("Suspended, because on a lost server {}. If that should stand, repeat it; the owner lifts all suspensions with `osier space accept-losses {space} --recovery-link LINK`.", removal.text));
     }
     for listed in roster.set_aside.iter().filter(|listed| !listed.dismissed) {
+        let topic_name = roster
+            .topics
+            .iter()
+            .find(|topic| topic.id == listed.topic)
+            .map_or("", |topic| &topic.name);
         let (topic, device, count) = (listed.topic.short(), listed.device.short(), listed.entries);
-        notices.push(format!("Messages of the removed device {device} have turned up, and are not shown. If you trust them, run `osier space settle {space} {topic} {device} --take {count}`."));
+        notices.push(format!("Messages of the device {device} in {topic_name:?} are not shown: its access has ended, or was lost with a server. If you trust them, run `osier space settle {space} {topic} {device} --take {count}`."));
     }
     if let Some(nodes) = list(roster.outdated.iter().map(Hex::short)) {
         notices.push(format!(

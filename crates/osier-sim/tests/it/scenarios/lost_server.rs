@@ -1,7 +1,7 @@
 //! A closed space whose server is put back from a copy or replaced.
 
 use osier_core::{EntryHash, MemberId, Role, Timestamp};
-use osier_roster::{Change, NewTopic, Readers, Roster, Writers};
+use osier_roster::{Change, Grant, Halt, NewTopic, Readers, Roster, Writers};
 use osier_session::Lsn;
 use osier_sim::{Action, NodeSpec, Person, SEC, World};
 use osier_status::NextStep;
@@ -490,4 +490,139 @@ fn a_former_server_that_offloads_does_not_wait_for_what_it_has_lost() {
     assert!(world.replace_server(SPARE, SPARE));
     world.run_for(90 * SEC);
     assert!(!world.detail(SERVER, 0).unwrap().is_recovering);
+}
+
+/// `STO-222`, `SES-209`.
+#[test]
+fn a_replay_node_has_the_state_of_its_archive_while_a_cut_has_a_gap_and_afterwards() {
+    for has_pruned_before in [false, true] {
+        let mut world = running(
+            &[NodeSpec::peer(), NodeSpec::peer(), NodeSpec::replay(8)],
+            |knobs| knobs.closed = 1,
+        );
+        let ring = 3;
+        write(&mut world, AUTHOR, 1);
+        let message = first_message(&world);
+        world.stop(SERVER);
+        write(&mut world, AUTHOR, 2);
+        world.retract(AUTHOR, 0, message);
+        world.run_for(30 * SEC);
+        if has_pruned_before {
+            write(&mut world, WITNESS, 30);
+            world.run_for(90 * SEC);
+        }
+        stop_all(&mut world);
+        world.start(SERVER);
+        world.remove_member(AUTHOR);
+        bring_back(&mut world, WITNESS);
+        bring_back(&mut world, ring);
+        write(&mut world, SERVER, 30);
+        world.run_for(90 * SEC);
+        assert_eq!(world.disagreement(&[SERVER, ring], 0), None);
+
+        take(&mut world, SERVER, AUTHOR, 2);
+        assert_eq!(world.disagreement(&[SERVER, ring], 0), None);
+    }
+}
+
+fn take(world: &mut World, admin: usize, author: usize, entries: u64) {
+    let (topic, device) = (world.topic(0), world.node_id(author));
+    world.change_roster(
+        admin,
+        Change::Settle {
+            topic,
+            device,
+            entries,
+            takes: true,
+        },
+    );
+    world.run_for(90 * SEC);
+    no_violation(world);
+}
+
+/// `ROS-23`. The removal would have closed the invite, so the join is not recorded again.
+#[test]
+fn the_messages_of_a_lost_join_wait_for_an_admin() {
+    for holder in [WITNESS, SERVER] {
+        let mut world = club(NodeSpec::peer());
+        let invite = world.invite(SERVER, None);
+        world.join(NEWCOMER, &invite);
+        write(&mut world, NEWCOMER, 0);
+        write(&mut world, NEWCOMER, 3);
+        world.run_for(10 * SEC);
+        replace(&mut world);
+        world.change_roster(SPARE, removal(&world, AUTHOR));
+        world.change_roster(SPARE, Change::DismissLoss);
+        bring_back(&mut world, holder);
+        assert_eq!(
+            (entries(&world, SPARE), left_to_admins(&world, SPARE)),
+            (0, 3)
+        );
+
+        take(&mut world, SPARE, NEWCOMER, 3);
+        assert_eq!([SPARE, holder].map(|node| entries(&world, node)), [3, 3]);
+        assert!(!roster(&world, SPARE).lists(world.node_id(NEWCOMER)));
+    }
+}
+
+/// `ROS-19`. The old server has not heard of the new one, and still vouches for itself.
+#[test]
+fn a_device_that_has_heard_of_a_later_term_is_not_complete() {
+    let mut world = club(NodeSpec::peer());
+    let invite = world.invite(SERVER, None);
+    world.join(NEWCOMER, &invite);
+    world.run_for(10 * SEC);
+    replace(&mut world);
+    world.change_roster(SPARE, removal(&world, AUTHOR));
+    bring_back(&mut world, NEWCOMER);
+    world.stop(SPARE);
+    bring_back(&mut world, SERVER);
+    assert_eq!(
+        world.roster(NEWCOMER).unwrap().halt(),
+        Some(Halt::Superseded)
+    );
+    assert_eq!(world.roster(SERVER).unwrap().halt(), None);
+    assert_eq!(world.state(NEWCOMER, 0).unwrap().synced, None);
+}
+
+#[test]
+fn what_only_a_removed_archive_has_received_comes_from_its_author() {
+    let mut world = club(NodeSpec::peer());
+    world.change_roster(SERVER, Change::SetArchive(world.server(SPARE)));
+    bring_back(&mut world, SPARE);
+    world.stop(SERVER);
+    world.stop(WITNESS);
+    write(&mut world, AUTHOR, 1);
+    world.run_for(60 * SEC);
+    stop_all(&mut world);
+    world.start(SERVER);
+    world.change_roster(SERVER, Change::RemoveArchive(world.node_id(SPARE)));
+    bring_back(&mut world, WITNESS);
+    bring_back(&mut world, AUTHOR);
+    assert_eq!([SERVER, WITNESS].map(|node| entries(&world, node)), [1, 1]);
+}
+
+/// `ROS-22`.
+#[test]
+fn a_suspended_topic_is_handed_over_and_moves_with_its_space() {
+    let host = NodeSpec {
+        person: Person::Nobody,
+        ..NodeSpec::archive()
+    };
+    let mut world = club(host);
+    let topic = world.topic(0);
+    write(&mut world, AUTHOR, 3);
+    world.change_roster(SERVER, Change::RemoveTopic(topic));
+    replace(&mut world);
+    bring_back(&mut world, SERVER);
+    assert!(roster(&world, SPARE).is_suspended(Grant::Topic(topic)));
+    assert!(!roster(&world, SPARE).awaits_handover());
+    assert!(!roster(&world, SPARE).lists_reader(topic, world.node_id(AUTHOR)));
+
+    bring_back(&mut world, WITNESS);
+    world.move_space(SPARE, WITNESS);
+    world.run_for(60 * SEC);
+    no_violation(&world);
+    assert_eq!(world.sequencer(), Some(WITNESS));
+    assert_eq!(entries(&world, WITNESS), 3);
 }

@@ -115,7 +115,11 @@ impl Topic {
     ) -> Completeness {
         let complete_until = self.complete_until().unwrap_or_default();
         // Draining other nodes would not make up for these, so the list stays empty.
-        if self.has_lost_entries() || facts.me.is_checking_bucket || self.doubts_cut(me) {
+        if self.has_lost_entries()
+            || facts.me.is_checking_bucket
+            || self.doubts_cut(me)
+            || self.is_superseded()
+        {
             return Completeness::Outdated {
                 complete_until,
                 unseen: Vec::new(),

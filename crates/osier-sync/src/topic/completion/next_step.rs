@@ -52,7 +52,7 @@ impl Topic {
     }
 
     fn next_step(&self, me: NodeId) -> Option<NextStep> {
-        if !self.is_stuck() || self.refusal.is_some() || self.is_barred() {
+        if !self.is_stuck() || self.refusal.is_some() || self.is_cut_off() {
             return None;
         }
         if self.is_unreadable {

@@ -5,8 +5,14 @@ use osier_roster::{Amendment, Body, Change, Grant, Record, Roster};
 use super::LostChange;
 
 /// The ids are whole, so that a person can repeat the change.
-pub(super) fn describe(record: &Record) -> String {
+pub(super) fn describe(roster: &Roster, record: &Record) -> String {
     let request = match record.body() {
+        Body::Term(term) if term.signer() != roster.owner_key() => {
+            return format!(
+                "node {} became the server, by a recovery link that is not the owner's present one",
+                term.draft().sequencer.node
+            );
+        }
         Body::Term(term) => {
             return format!("node {} became the server", term.draft().sequencer.node);
         }
@@ -15,6 +21,10 @@ pub(super) fn describe(record: &Record) -> String {
             amendment: Amendment::Suspend { .. },
             ..
         } => return "a removal that was lost earlier was enforced".to_owned(),
+        Body::Amendment {
+            amendment: Amendment::Strays(_),
+            ..
+        } => return "a join was found to be lost".to_owned(),
         Body::Amendment { .. } => return "a loss was declared".to_owned(),
         Body::Change { request, .. } | Body::Carried { request, .. } => request,
     };
@@ -53,10 +63,14 @@ pub(super) fn describe(record: &Record) -> String {
 
 /// `None` for a grant that goes with its suspended member.
 pub(super) fn suspension(roster: &Roster, grant: Grant) -> Option<LostChange> {
+    let named = |id| match roster.topics().get(&id) {
+        Some(topic) => format!("{id} ({:?})", topic.name),
+        None => id.to_string(),
+    };
     let (member, text) = match grant {
         Grant::Member(member) => (None, format!("a member was removed: {member}")),
         Grant::Archive(node) => (None, format!("an archive was removed: {node}")),
-        Grant::Topic(topic) => (None, format!("a topic was removed: {topic}")),
+        Grant::Topic(topic) => (None, format!("a topic was removed: {}", named(topic))),
         Grant::Device(node) => (
             roster.member_of(node),
             format!("a device was removed: {node}"),
@@ -67,7 +81,7 @@ pub(super) fn suspension(roster: &Roster, grant: Grant) -> Option<LostChange> {
         ),
         Grant::Reader(topic, member) => (
             Some(member),
-            format!("topic {topic} lost the reader {member}"),
+            format!("topic {} lost the reader {member}", named(topic)),
         ),
         Grant::Admin(member) => (Some(member), format!("an admin became a member: {member}")),
     };

@@ -59,7 +59,7 @@ pub struct SetAside {
     pub topic: TopicId,
     /// Their author.
     pub device: NodeId,
-    /// Whose device that is, or was.
+    /// Whose device that is, or was. If its join was lost with a server, this has the bytes of the device's id.
     pub member: MemberId,
     /// How many there are.
     pub entries: u64,
@@ -232,7 +232,7 @@ impl Roster {
         invites.retain(|invite| invite.expires.is_none_or(|end| now < end));
         let removals = log.lost_removals();
         let lost = |record: &Record| LostChange {
-            text: describe(record),
+            text: describe(roster, record),
             is_removal: removals.contains(&record),
         };
         Self {
@@ -251,10 +251,7 @@ impl Roster {
                 .collect(),
             set_aside: SetAside::all(roster),
             is_upgraded: roster.is_upgraded(),
-            awaits_old_server: roster
-                .topics()
-                .values()
-                .any(|topic| topic.loss.awaits_any()),
+            awaits_old_server: roster.awaits_handover(),
             inherited_until: log.inherited_until(),
             outdated: roster.outdated().collect(),
         }
@@ -266,7 +263,7 @@ impl SetAside {
         let mut all = Vec::new();
         for &topic in roster.topics().keys() {
             for (device, entries, is_dismissed) in roster.set_aside(topic) {
-                all.extend(roster.member_of(device).map(|member| Self {
+                all.extend(roster.author_of(device).map(|member| Self {
                     topic,
                     device,
                     member,
