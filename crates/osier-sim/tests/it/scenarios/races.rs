@@ -115,3 +115,17 @@ fn a_server_that_offloads_confirms_each_message_at_once() {
         assert_eq!(world.pending(1, 0), Some(0));
     }
 }
+
+/// `LGT-8`. It is synced by that peer, so it joins no swarm.
+#[test]
+fn a_light_node_without_an_archive_passes_its_messages_to_a_trusted_peer() {
+    let light = NodeSpec::light(100).trusting(1, 100, Role::Peer);
+    let mut world = running(&[NodeSpec::peer(), light], |_| {});
+    world.stop(0);
+    world.run_for(60 * SEC);
+    write(&mut world, 2, 1);
+    assert_eq!(
+        (world.stored_count(1, 0), world.pending(2, 0)),
+        (1, Some(1))
+    );
+}

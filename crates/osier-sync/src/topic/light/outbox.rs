@@ -22,7 +22,7 @@ pub(super) struct Outbox {
     failed_at: Option<NodeId>,
     /// The last archive that could not store a delivery, until one succeeds.
     refused_by: Option<NodeId>,
-    /// The last entry that an archive has taken whose word does not end "pending" (`CLO-10`).
+    /// The last entry that a provider has taken whose word does not end "pending" (`CLO-10`).
     passed_on: Option<Seq>,
     /// Whether a refresh was begun for pending positions without an entry.
     has_asked_about_gap: bool,
@@ -73,7 +73,9 @@ impl Topic {
         if outbox.delivery.is_some() || upto < Some(order.outbox) {
             return;
         }
-        let Some(archive) = self.recipient(outbox.failed_at, cx.me) else {
+        // A node that a trusted peer keeps synced is in no swarm, so its entries would reach nobody.
+        let recipient = self.recipient(outbox.failed_at, cx.me);
+        let Some(archive) = recipient.or_else(|| self.followed().pop()) else {
             return;
         };
         if !self.confirms_entries(archive) && upto <= outbox.passed_on {
@@ -124,7 +126,7 @@ impl Topic {
         let first_pending = self.delivery_order(cx.me).outbox;
 
         let is_delivered = matches!(event, SessionEvent::ClientEnded(ClientEnd::Delivered));
-        let is_passed_on = is_delivered && !self.decides_cuts(node);
+        let is_passed_on = is_delivered && !self.confirms_entries(node);
         let archived = self.ledger.archived();
         let is_refused = match event {
             SessionEvent::ClientEnded(ClientEnd::Refused { reason, .. }) => {
