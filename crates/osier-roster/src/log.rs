@@ -15,7 +15,10 @@ use std::{
 
 use osier_core::{LinkKey, NodeId, RecordHash, Timestamp, TopicId, WriteAccess};
 
-pub use self::{dropped::Dropped, position::Position};
+pub use self::{
+    dropped::{Bringer, Dropped},
+    position::Position,
+};
 use self::{
     loss::Loss,
     precedence::{Choice, Precedence, beats},

@@ -208,12 +208,11 @@ impl Topic {
         let is_upgraded = stored.is_none() && completeness.has_everything;
         let lacks_own_topic =
             owner == me && !completeness.has_everything && setup.summary.coverage.is_complete();
-        let loss = match &stored {
-            _ if setup.notes.has_lost_entries => Some(Loss::Entries),
-            // A later release wrote it, so nothing is known of what this store has announced.
-            Some(None) => Some(Loss::Entries),
-            None => lacks_own_topic.then_some(Loss::Everything),
-            Some(Some(_)) => None,
+        // A ledger that a later release wrote says nothing of what this store has announced.
+        let loss = if setup.notes.has_lost_entries || matches!(stored, Some(None)) {
+            Some(Loss::Entries)
+        } else {
+            (stored.is_none() && lacks_own_topic).then_some(Loss::Everything)
         };
         let run = RunStart {
             run: random.next_u64(),

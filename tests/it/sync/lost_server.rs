@@ -394,19 +394,29 @@ fn the_owner_takes_the_messages_of_a_join_that_stays_lost() {
 
 /// ROS-22, ROS-23. After the dismissal, the old server is no witness.
 #[test]
-fn a_late_old_server_brings_a_lost_joiner_and_a_topic_that_it_has_removed() {
+fn a_late_old_server_brings_a_lost_joiner_and_lost_changes_of_topics() {
     let club = Club::found();
-    let [admin, removed] = [club.admit(), club.admit()];
+    let [admin, member] = [club.admit(), club.admit()];
     club.owner
         .ok(&["space", "role", "club", &admin.id(), "admin"]);
+    club.owner
+        .ok(&["space", "role", "club", &member.id(), "admin"]);
     club.owner.ok(&["space", "topic", "club", "extra"]);
     let owner = club.owner.stop();
     let newcomer = light_member(&admin);
     publish(&newcomer, "just joined");
     wait_until("the server has it", || has(&club.server, "just joined"));
-    admin.ok(&["space", "rm", "club", "extra"]);
-    let id = removed.id();
-    drop((admin, removed, newcomer));
+    member.ok(&["space", "rm", "club", "extra"]);
+    admin.ok(&["space", "topic", "club", "plans"]);
+    let has_plan = |node: &Node| run(&node.data(), &["export", "plans"]).stdout == b"a plan\n";
+    wait_until("a member has the topic", || {
+        run(&member.data(), &["publish", "plans", "--text", "a plan"])
+            .status
+            .success()
+    });
+    wait_until("the server has the plan", || has_plan(&club.server));
+    let id = admin.id();
+    drop((admin, member, newcomer));
     let old = club.server.stop();
 
     let owner = Node::start_in(owner);
@@ -421,4 +431,13 @@ fn a_late_old_server_brings_a_lost_joiner_and_a_topic_that_it_has_removed() {
     wait_until("all is handed over", || {
         roster(&owner)["awaits_old_server"] != true
     });
+    assert!(owner.ok(&["status"]).contains("plans") && !has_plan(&owner));
+    owner.ok(&[
+        "space",
+        "accept-losses",
+        "club",
+        "--recovery-link",
+        &recovery_link(&owner),
+    ]);
+    wait_until("the owner reads the plan", || has_plan(&owner));
 }

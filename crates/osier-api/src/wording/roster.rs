@@ -28,12 +28,12 @@ pub(crate) const fn trouble(membership: Membership, halt: Option<Halt>) -> Optio
         ),
         (_, Some(_)) => Some(
             "Nothing can be written: the space has a new server, and this node does not have its roster yet. \
-             If that lasts, the new roster does not list it: a device needs a new link, and a former server should run until the owner's status no longer waits for it. \
+             If that lasts, the new roster does not list it: a device needs a new link, and a former server should run until the owner's `osier space members` no longer waits for it. \
              An owner who has replaced the server with an outdated recovery link must do so again with the present one.",
         ),
         (Membership::Unlisted, None) => Some(
             "The roster does not list this node, so it gets nothing new. \
-             A device needs a new link. A former server hands over what it has, so keep it running until the owner's status no longer waits for it.",
+             A device needs a new link. A former server hands over what it has, so keep it running until the owner's `osier space members` no longer waits for it.",
         ),
         (_, None) => None,
     }
@@ -44,7 +44,7 @@ pub(crate) const fn no_access(access: RosterAccess) -> &'static str {
     match trouble(access.membership, access.halt) {
         Some(trouble) => trouble,
         None => {
-            "This member does not read the topic any more, or the topic was removed from its space. \
+            "This member does not read the topic any more, or the topic was removed from its space or is suspended. \
              This node keeps what it has, and gets nothing new."
         }
     }

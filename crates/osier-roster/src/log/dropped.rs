@@ -12,7 +12,7 @@ use crate::{
     amendment::Amendment,
     change::Change,
     grant::Grant,
-    limit::{LISTED_MAX, UNWITNESSED_STRAYS_MAX},
+    limit::{LISTED_MAX, UNWITNESSED_STRAYS_MAX, UNWITNESSED_TOPICS_MAX},
     record::{Body, Record},
     request::Request,
     roster::{LinkKind, Topic},
@@ -23,11 +23,24 @@ use crate::{
 #[derive(Debug, Clone)]
 pub struct Dropped {
     chain: Chain,
-    /// Whether a [witness](Log::is_witness) has brought it. A stolen server can sign any number of branches, but cannot bring them.
-    is_witnessed: bool,
+    bringer: Bringer,
+}
+
+/// Who has brought a dropped branch. Whoever has stolen a server can sign any number of them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Bringer {
+    /// Its word counts for what a removed device has asked: a listed node, or a former sequencer whose loss is still shown.
+    Witness,
+    /// One whose loss the owner has dismissed. What it has of removed devices is kept for the admins, and takes no effect.
+    FormerSequencer,
+    Stranger,
 }
 
 impl Dropped {
+    fn is_witnessed(&self) -> bool {
+        self.bringer == Bringer::Witness
+    }
+
     /// The entries that a dropped cut has kept. They precede the device's removal.
     pub fn tips(&self, topic: TopicId, device: NodeId) -> Vec<(Seq, EntryHash)> {
         match self.chain.roster.write_access(topic, device) {
@@ -95,19 +108,23 @@ impl Log {
         was_sequencer && roster.member_of(node) == roster.live_member_of(node)
     }
 
-    /// Whether a node's word counts for what a removed device has asked on a dropped branch. The owner ends that for a former
-    /// sequencer by dismissing the loss.
-    pub fn is_witness(&self, node: NodeId) -> bool {
+    pub fn bringer(&self, node: NodeId) -> Bringer {
+        let is_former = self.takes_handover_from(node);
         let is_named = |topic: &Topic| topic.loss.names(node);
-        self.roster().lists(node)
-            || self.takes_handover_from(node) && self.roster().topics().values().any(is_named)
+        if self.roster().lists(node) || is_former && self.roster().topics().values().any(is_named) {
+            Bringer::Witness
+        } else if is_former {
+            Bringer::FormerSequencer
+        } else {
+            Bringer::Stranger
+        }
     }
 
     /// Replays consecutive records that [`Log::offer`] has rejected as superseded.
     pub fn check_dropped(
         &self,
         records: &[Record],
-        is_witnessed: bool,
+        bringer: Bringer,
     ) -> Result<Dropped, Rejection> {
         let new = &records[records
             .iter()
@@ -122,10 +139,7 @@ impl Log {
         for record in trunk[1..].iter().chain(new) {
             chain.push(record)?;
         }
-        Ok(Dropped {
-            chain,
-            is_witnessed,
-        })
+        Ok(Dropped { chain, bringer })
     }
 
     fn unmarked(&self, topics: &BTreeSet<TopicId>, time: Timestamp) -> BTreeSet<TopicId> {
@@ -195,28 +209,13 @@ impl Repair<'_> {
     /// What the present roster does not permit stays lost.
     fn carry(&mut self, record: &Record) {
         match record.body() {
-            Body::Change { time, request, .. } | Body::Carried { time, request }
-                if self.may_carry(request) =>
-            {
-                let carried = Record::of_carried(
-                    self.sequencer.secret,
-                    (self.head(), *time),
-                    request.clone(),
-                );
-                if self.chain.push(&carried).is_ok()
-                    && let Change::CreateTopic(topic) = request.change()
-                    && let Some(maker) = self.chain.roster.member_of(request.signer())
-                {
-                    // This node has none of its messages yet.
-                    let topics = [topic.id(self.chain.roster.space(), maker)].into();
-                    let former = Some(record.signer()).filter(|node| *node != carried.signer());
-                    self.amend(self.sequencer.now, Amendment::Loss { topics, former });
-                }
+            Body::Change { time, request, .. } | Body::Carried { time, request } => {
+                self.carry_request(record, *time, request);
             }
             Body::Amendment {
                 time,
                 amendment: Amendment::Loss { topics, former },
-            } if self.dropped.is_witnessed => {
+            } if self.dropped.is_witnessed() => {
                 let topics = self.sequencer.log.unmarked(topics, *time);
                 let former = former.filter(|node| *node != self.chain.roster.sequencer());
                 self.amend(*time, Amendment::Loss { topics, former });
@@ -225,14 +224,75 @@ impl Repair<'_> {
         }
     }
 
+    fn carry_request(&mut self, dropped: &Record, time: Timestamp, request: &Request) {
+        let takes_effect = self.may_carry(request);
+        if !takes_effect && !self.may_carry_suspended(request) {
+            return;
+        }
+        let Some(topic) = self.record_again(time, request) else {
+            return;
+        };
+        let now = self.sequencer.now;
+        if !takes_effect {
+            self.amend(
+                now,
+                Amendment::Suspend {
+                    removal: dropped.hash(),
+                    grants: [Grant::Topic(topic)].into(),
+                    cuts: Vec::new(),
+                },
+            );
+        }
+        // This node has none of its messages yet.
+        let former = Some(dropped.signer()).filter(|node| *node != self.chain.roster.sequencer());
+        self.amend(
+            now,
+            Amendment::Loss {
+                topics: [topic].into(),
+                former,
+            },
+        );
+    }
+
+    /// Returns the topic that this has created, if any.
+    fn record_again(&mut self, time: Timestamp, request: &Request) -> Option<TopicId> {
+        let carried =
+            Record::of_carried(self.sequencer.secret, (self.head(), time), request.clone());
+        self.chain.push(&carried).ok()?;
+        let Change::CreateTopic(topic) = request.change() else {
+            return None;
+        };
+        let roster = &self.chain.roster;
+        Some(topic.id(roster.space(), roster.member_of(request.signer())?))
+    }
+
+    /// A thief may have made the topic, but it may also have the last copy of the members' messages.
+    fn may_carry_suspended(&self, request: &Request) -> bool {
+        let is_topic = |grant: &Grant| matches!(grant, Grant::Topic(_));
+        let suspends_topic = |amendment: &&Amendment| matches!(amendment, Amendment::Suspend { grants, .. } if grants.iter().any(is_topic));
+        let suspensions = self
+            .chain
+            .records
+            .iter()
+            .filter_map(Record::amendment)
+            .filter(suspends_topic);
+        self.dropped.bringer == Bringer::FormerSequencer
+            && matches!(request.change(), Change::CreateTopic(_))
+            && suspensions.count() < UNWITNESSED_TOPICS_MAX
+    }
+
     /// Their messages were delivered, and would otherwise vanish unnamed.
     fn name_strays(&mut self) {
         let mut strays = Vec::from_iter(self.dropped.chain.roster.authors());
         strays.retain(|device| self.chain.roster.author_of(*device).is_none());
         // A stolen server can invent any number, and must leave room for those that a witness brings.
-        if !self.dropped.is_witnessed {
-            strays.truncate(UNWITNESSED_STRAYS_MAX.saturating_sub(self.chain.roster.stray_count()));
-        }
+        strays.truncate(match self.dropped.bringer {
+            Bringer::Witness => usize::MAX,
+            Bringer::FormerSequencer => {
+                UNWITNESSED_STRAYS_MAX.saturating_sub(self.chain.roster.stray_count())
+            }
+            Bringer::Stranger => 0,
+        });
         for devices in strays.chunks(LISTED_MAX) {
             self.amend(
                 self.sequencer.now,
@@ -256,16 +316,16 @@ impl Repair<'_> {
             ),
             // Its later removal might not be believed.
             Change::Join { .. } | Change::AddDevice { .. } => {
-                self.dropped.is_witnessed || self.kept.contains(&Grant::Device(request.signer()))
+                self.dropped.is_witnessed() || self.kept.contains(&Grant::Device(request.signer()))
             }
             Change::Retract { .. } | Change::CreateTopic(_) => {
-                self.dropped.is_witnessed
+                self.dropped.is_witnessed()
                     || roster
                         .live_member_of(request.signer())
                         .is_some_and(|member| roster.is_admin(member))
             }
             Change::AddAdmin(member) => {
-                self.dropped.is_witnessed && self.has_acted_as_admin(*member)
+                self.dropped.is_witnessed() && self.has_acted_as_admin(*member)
             }
             change => change.is_about_joining(),
         }
@@ -310,7 +370,7 @@ impl Repair<'_> {
         let is_by_live_device = record
             .request()
             .is_some_and(|request| roster.live_member_of(request.signer()).is_some());
-        if !self.dropped.is_witnessed && !is_by_live_device {
+        if !self.dropped.is_witnessed() && !is_by_live_device {
             return;
         }
         let writers = roster.writers_removed_by(&grants);

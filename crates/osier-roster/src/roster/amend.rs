@@ -104,10 +104,12 @@ impl Roster {
                         && topics.iter().all(|topic| self.topics.contains_key(topic)),
                 )?;
                 for topic in topics {
+                    // A topic that only a former sequencer vouches for must not make that a witness again.
+                    let witness = former.filter(|_| !self.is_suspended(Grant::Topic(*topic)));
                     let loss = &mut self.topic_mut(*topic).loss;
                     loss.declarations.insert(time);
                     loss.awaited.extend(former);
-                    loss.replaced.extend(former);
+                    loss.replaced.extend(witness);
                     loss.outstanding = loss.outstanding.max(Some(time));
                 }
                 self.last_amendment = place;

@@ -1,7 +1,9 @@
 //! What the sequencer of an upgraded space makes good of a dropped branch, and what it cannot do by the same means.
 
 use osier_core::{Cut, WriteAccess, testing::secret};
-use osier_roster::{Amendment, Change, Grant, Record, Refusal, Request, Revision, Sequencer};
+use osier_roster::{
+    Amendment, Bringer, Change, Grant, Record, Refusal, Request, Revision, Sequencer,
+};
 
 use crate::club::*;
 
@@ -19,9 +21,14 @@ fn parted() -> (Club, Club) {
 
 /// Returns how many records that takes.
 fn make_good(club: &mut Club, old: &Club, is_witnessed: bool) -> usize {
+    let bringer = if is_witnessed {
+        Bringer::Witness
+    } else {
+        Bringer::Stranger
+    };
     let dropped = club
         .log
-        .check_dropped(old.log.records(), is_witnessed)
+        .check_dropped(old.log.records(), bringer)
         .expect("it is valid");
     let sequencer = Sequencer {
         log: &club.log,

@@ -9,7 +9,7 @@ use std::{
 
 use osier_core::{Instant, NodeId, RecordHash, Timestamp, TopicId};
 use osier_roster::{
-    Amendment, Dropped, Log, Record, Rejection, Revision, Sequencer, Staged,
+    Amendment, Bringer, Dropped, Log, Record, Rejection, Revision, Sequencer, Staged,
     limit::RECORD_SPANS_MAX,
 };
 
@@ -28,8 +28,8 @@ use crate::{
 #[derive(Debug, Default)]
 pub(super) struct Chores {
     dropped: VecDeque<Arc<Dropped>>,
-    /// The last record of each branch that was queued in this term, and whether a witness has brought it.
-    seen: BTreeSet<(RecordHash, bool)>,
+    /// The last record of each branch that was queued in this term, and who has brought it.
+    seen: BTreeSet<(RecordHash, Bringer)>,
     /// The term for which this node's own dropped branches were queued.
     term: Option<RecordHash>,
     declarations: BTreeMap<TopicId, Timestamp>,
@@ -77,12 +77,12 @@ impl Chores {
         &mut self,
         log: &Log,
         records: &[Record],
-        is_witnessed: bool,
+        bringer: Bringer,
     ) -> bool {
         self.begin_term(log);
         let Some(name) = records
             .last()
-            .map(|last| (last.hash(), is_witnessed))
+            .map(|last| (last.hash(), bringer))
             .filter(|name| !self.seen.contains(name))
         else {
             return false;
@@ -90,7 +90,7 @@ impl Chores {
         if self.dropped.len() >= DROPPED_BRANCHES_MAX {
             return true;
         }
-        match log.check_dropped(records, is_witnessed) {
+        match log.check_dropped(records, bringer) {
             Ok(dropped) => self.dropped.push_back(Arc::new(dropped)),
             Err(rejection) => return matches!(rejection, Rejection::Invalid { .. }),
         }
@@ -108,7 +108,7 @@ impl Chores {
             self.seen.clear();
             let own = log
                 .dropped_branches()
-                .filter_map(|records| log.check_dropped(records, true).ok());
+                .filter_map(|records| log.check_dropped(records, Bringer::Witness).ok());
             self.dropped.extend(own.map(Arc::new));
         }
     }

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use osier_core::{Instant, LinkKey, NodeId, RecordHash, RefuseReason};
 use osier_roster::{
-    Exchange, Handover, Log, Position, Recipient, Record, Refusal, Rejection, Staged, Submission,
+    Bringer, Exchange, Handover, Log, Position, Recipient, Record, Refusal, Rejection, Staged,
+    Submission,
 };
 use osier_session::Hello;
 
@@ -346,13 +347,13 @@ impl Space {
         cx: &mut Context<'_>,
     ) {
         let roster = log.roster();
-        let is_witnessed = self
+        let bringer = self
             .streams
             .get(&key)
-            .is_some_and(|stream| log.is_witness(stream.peer));
+            .map_or(Bringer::Stranger, |stream| log.bringer(stream.peer));
         if roster.sequencer() == cx.me
             && roster.is_upgraded()
-            && self.chores.refuses_branch(log, records, is_witnessed)
+            && self.chores.refuses_branch(log, records, bringer)
         {
             self.close_stream(key, cx);
         }

@@ -52,6 +52,10 @@ fn render(out: Output, space: &str, roster: &Roster) -> String {
     if !roster.set_aside.is_empty() {
         parts.push(set_aside(out, roster));
     }
+    // The status stops saying this when the owner dismisses the loss.
+    if roster.awaits_old_server {
+        parts.push("The server waits for a former one to hand over its history. If that still exists, run it, and do not delete it yet.".to_owned());
+    }
     parts.extend(super::notice::of_roster(space, roster));
     parts.join("\n\n")
 }

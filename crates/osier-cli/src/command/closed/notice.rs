@@ -76,7 +76,7 @@ pub(super) fn of_roster(space: &str, roster: &Roster) -> Vec<String> {
         return notices;
     }
     for removal in &roster.suspended {
-        notices.push(format!("Suspended, because on a lost server {}. If that should stand, repeat it; the owner lifts all suspensions with `osier space accept-losses {space} --recovery-link LINK`.", removal.text));
+        notices.push(format!("Suspended, because on a lost server {}. Remove what should stay away; the owner lifts all suspensions with `osier space accept-losses {space} --recovery-link LINK`.", removal.text));
     }
     for listed in roster.set_aside.iter().filter(|listed| !listed.dismissed) {
         let topic_name = roster

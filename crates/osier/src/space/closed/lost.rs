@@ -70,7 +70,13 @@ pub(super) fn suspension(roster: &Roster, grant: Grant) -> Option<LostChange> {
     let (member, text) = match grant {
         Grant::Member(member) => (None, format!("a member was removed: {member}")),
         Grant::Archive(node) => (None, format!("an archive was removed: {node}")),
-        Grant::Topic(topic) => (None, format!("a topic was removed: {}", named(topic))),
+        Grant::Topic(topic) => (
+            None,
+            format!(
+                "a topic was removed, or made by a device that is no admin's now: {}",
+                named(topic)
+            ),
+        ),
         Grant::Device(node) => (
             roster.member_of(node),
             format!("a device was removed: {node}"),
