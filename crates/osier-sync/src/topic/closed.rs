@@ -249,6 +249,9 @@ impl Topic {
         }
         if let Some(before) = before.filter(|_| is_decided) {
             self.expel(cx);
+            if before.roster().last_exclusion() != log.roster().last_exclusion() {
+                self.renew_requests(cx);
+            }
             self.end_evidence(&before, log, cx);
         }
         self.ask_admitted_again(cx);

@@ -84,6 +84,21 @@ impl Topic {
         }
     }
 
+    /// A request that is still being dialled names a record before the exclusion. A provider that lacks the exclusion would
+    /// grant it, get the entries written since, and pass them on.
+    pub(super) fn renew_requests(&mut self, cx: &mut Context<'_>) {
+        let asked = self.peers_where(|node, peer| {
+            self.admits(node)
+                && peer
+                    .session
+                    .as_ref()
+                    .is_some_and(|session| session.granted().is_none())
+        });
+        for node in asked {
+            self.cancel_session(node, SessionResult::Superseded(0), cx);
+        }
+    }
+
     /// In an upgraded space, each exclusion begins another swarm. Gossip is passed on unread, so it must not reach a node that
     /// has yet to hear of that record (`CLO-6`).
     pub(in crate::topic) fn swarm(&self) -> [u8; 32] {
