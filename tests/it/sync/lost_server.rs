@@ -1,5 +1,7 @@
 //! An owner replaces a lost server, and members bring it what it lacks.
 
+use std::time::{Duration, Instant};
+
 use serde_json::{Value, json};
 
 use super::{
@@ -7,9 +9,9 @@ use super::{
     conservation::follow_advice,
 };
 use crate::support::{
-    files_have,
+    PATIENCE, files_have,
     node::{Node, lines, reaches},
-    ok, run, wait_until,
+    ok, poll, run, wait_until,
 };
 
 const TOPIC: &str = "general";
@@ -424,10 +426,19 @@ fn a_late_old_server_brings_a_lost_joiner_and_lost_changes_of_topics() {
     owner.ok(&["space", "remove-member", "club", &id]);
     owner.ok(&["space", "dismiss-loss", "club"]);
     let _old = Node::start_in(old);
-    wait_until("the owner is told of both", || {
-        let roster = roster(&owner);
-        roster["set_aside"][0]["entries"] == 1 && roster["suspended"].to_string().contains("extra")
-    });
+    // A server calls a former one only once a minute.
+    poll(
+        Instant::now() + 5 * PATIENCE,
+        Duration::from_millis(250),
+        || {
+            let roster = roster(&owner);
+            let has_both = roster["set_aside"][0]["entries"] == 1
+                && roster["suspended"].to_string().contains("extra");
+            has_both
+                .then_some(())
+                .ok_or(format!("the roster stays {roster}"))
+        },
+    );
     wait_until("all is handed over", || {
         roster(&owner)["awaits_old_server"] != true
     });
