@@ -3,10 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use osier_core::{Cut, NodeId, RecordHash, TopicId};
+use osier_core::{Cut, EntryHash, MemberId, NodeId, RecordHash, TopicId};
 use serde::{Deserialize, Serialize};
 
-use crate::{grant::Grant, record::DeviceCut};
+use crate::{change::NewTopic, grant::Grant, record::DeviceCut};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Amendment {
@@ -31,6 +31,20 @@ pub enum Amendment {
     /// *Strays*: devices that a dropped branch has admitted, and this one cannot. They get nothing, but an admin can take
     /// what they have written.
     Strays(BTreeSet<NodeId>),
+    /// A dropped record has done this, and nothing on this branch shows that its signer might.
+    Propose {
+        dropped: RecordHash,
+        proposal: Proposal,
+    },
+}
+
+/// What waits for a person, because a thief may have asked for it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Proposal {
+    /// The topic begins suspended, so that the archives collect its messages.
+    Topic { maker: MemberId, topic: NewTopic },
+    /// It is listed for the admins, and erases nothing.
+    Retraction { topic: TopicId, message: EntryHash },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

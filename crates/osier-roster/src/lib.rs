@@ -28,7 +28,7 @@ mod sequencer;
 mod signatures;
 mod term;
 
-pub use amendment::{Amendment, Beyond, Revision};
+pub use amendment::{Amendment, Beyond, Proposal, Revision};
 pub use change::{Change, NewTopic, Readers, Server, Voucher, Writers};
 pub use exchange::{Exchange, Handover, LinkProof, Submission};
 pub use grant::Grant;

@@ -34,8 +34,8 @@ pub const LISTED_MAX: usize = 256;
 /// Once a roster has this many strays, further ones need a witness. More joins than a server loses, and few records.
 pub(crate) const UNWITNESSED_STRAYS_MAX: usize = 256;
 
-/// Likewise for the topics that a chain has ever suspended. The owner must decide about each.
-pub(crate) const UNWITNESSED_TOPICS_MAX: usize = 64;
+/// Likewise for proposals. A person must decide about each.
+pub(crate) const UNWITNESSED_PROPOSALS_MAX: usize = 256;
 
 /// A device link is shown on one screen and scanned from another.
 pub const DEVICE_LINK_LIFETIME_MS: u64 = 10 * 60 * 1_000;

@@ -30,6 +30,7 @@ use crate::{
     refusal::Refusal,
     request::{Request, RequestHash},
     roster::Roster,
+    term::TermDraft,
 };
 
 /// It depends on all that was offered, and not only on [`Log::records`]. So a store must also keep the dropped
@@ -199,20 +200,15 @@ impl Log {
 
     /// The sequencer of the latest term that this node has heard of.
     pub fn latest_sequencer(&self) -> &Server {
-        &self
-            .latest_term()
-            .term()
-            .expect("it is a term")
-            .draft()
-            .sequencer
+        &self.latest_draft().sequencer
     }
 
     pub fn latest_owner_key(&self) -> LinkKey {
-        self.latest_term()
-            .term()
-            .expect("it is a term")
-            .draft()
-            .owner_key
+        self.latest_draft().owner_key
+    }
+
+    fn latest_draft(&self) -> &TermDraft {
+        self.latest_term().term().expect("it is a term").draft()
     }
 
     pub fn latest_term(&self) -> &Record {

@@ -10,7 +10,8 @@ use osier_core::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    amendment::Amendment,
+    amendment::{Amendment, Proposal},
+    change::Change,
     limit::RECORD_BYTES_MAX,
     request::{Request, RequestPayload},
     signatures::Signatures,
@@ -344,7 +345,16 @@ impl Extension {
                 time,
                 request: Request::verify(request, keys)?,
             },
-            Self::Amendment(amendment) => Body::Amendment { time, amendment },
+            Self::Amendment(amendment) => {
+                if let Amendment::Propose {
+                    proposal: Proposal::Topic { topic, .. },
+                    ..
+                } = &amendment
+                {
+                    Change::CreateTopic(topic.clone()).check()?;
+                }
+                Body::Amendment { time, amendment }
+            }
         })
     }
 }

@@ -79,7 +79,7 @@ pub enum Refusal {
     #[error("the space's server cannot use its store; tell its operator")]
     Storage,
     #[error(
-        "the server has lost part of the space, and has not got it back; wait for the members that have it, or have the owner declare it lost"
+        "the server has lost part of the space, and has not got it back; wait for the members that have it, or have the owner declare it lost with `osier space replace-server`"
     )]
     Incomplete,
     #[error(

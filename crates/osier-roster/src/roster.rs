@@ -7,6 +7,7 @@
 //! | `succession` | whether a term may follow |
 //! | `enact` | what a permitted change does |
 //! | `amend` | whether an amendment may follow, and what it does |
+//! | `carry` | the same for what comes from a dropped branch |
 //! | `access` | who reads and who writes |
 
 mod access;
@@ -32,6 +33,7 @@ use self::{
     signer::Signer,
 };
 use crate::{
+    amendment::Proposal,
     change::{Change, Readers, Writers},
     grant::Grant,
     limit::{KEYS_MAX, RECORDS_MAX},
@@ -80,6 +82,8 @@ pub struct Roster {
     /// Dropped records for which there has been a suspension.
     answered_removals: BTreeSet<RecordHash>,
     suspensions: BTreeMap<Grant, Suspension>,
+    /// By the dropped record that each stands for.
+    proposals: BTreeMap<RecordHash, Proposal>,
     /// How many records have revised each member's cuts since an admin last decided about them.
     revisions: BTreeMap<MemberId, usize>,
     /// The nodes that were found to run an earlier release, and whether they still do.

@@ -417,6 +417,10 @@ fn a_late_old_server_brings_a_lost_joiner_and_lost_changes_of_topics() {
             .success()
     });
     wait_until("the server has the plan", || has_plan(&club.server));
+    let password = newcomer.ok(&["publish", TOPIC, "--text", "a password"]);
+    let password = password.split_whitespace().last().unwrap();
+    wait_until("the admin has the password", || has(&admin, "a password"));
+    admin.ok(&["retract", TOPIC, password]);
     let id = admin.id();
     drop((admin, member, newcomer));
     let old = club.server.stop();
@@ -432,7 +436,7 @@ fn a_late_old_server_brings_a_lost_joiner_and_lost_changes_of_topics() {
         Duration::from_millis(250),
         || {
             let roster = roster(&owner);
-            let has_both = roster["set_aside"][0]["entries"] == 1
+            let has_both = roster["set_aside"][0]["entries"] == 2
                 && roster["suspended"].to_string().contains("extra");
             has_both
                 .then_some(())
@@ -443,6 +447,7 @@ fn a_late_old_server_brings_a_lost_joiner_and_lost_changes_of_topics() {
         roster(&owner)["awaits_old_server"] != true
     });
     assert!(owner.ok(&["status"]).contains("plans") && !has_plan(&owner));
+    assert!(owner.ok(&["space", "members", "club"]).contains(password));
     owner.ok(&[
         "space",
         "accept-losses",
@@ -451,4 +456,5 @@ fn a_late_old_server_brings_a_lost_joiner_and_lost_changes_of_topics() {
         &recovery_link(&owner),
     ]);
     wait_until("the owner reads the plan", || has_plan(&owner));
+    assert_eq!(roster(&owner)["lost"], json!([]));
 }

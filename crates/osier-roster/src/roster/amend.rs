@@ -25,7 +25,7 @@ pub(super) struct EndedWriter {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Suspension {
     /// The dropped record.
-    removal: RecordHash,
+    pub(super) removal: RecordHash,
     pub(super) place: Place,
 }
 
@@ -125,6 +125,7 @@ impl Roster {
                 require_effect(self.lacks_release(*node, *is_outdated))?;
                 self.outdated.insert(*node, *is_outdated);
             }
+            Amendment::Propose { dropped, proposal } => self.propose(*dropped, proposal, place)?,
             Amendment::Strays(devices) => {
                 require_effect(
                     !devices.is_empty()

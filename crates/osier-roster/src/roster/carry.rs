@@ -3,13 +3,17 @@
 
 use std::collections::BTreeSet;
 
-use osier_core::{MemberId, Timestamp, limit::TOPIC_NAME_BYTES_MAX};
+use osier_core::{
+    EntryHash, MemberId, NodeId, RecordHash, Timestamp, TopicId, limit::TOPIC_NAME_BYTES_MAX,
+};
 
-use super::{Place, Roster, manage::require_effect, signer::Signer};
+use super::{Place, Roster, amend::Suspension, manage::require_effect, signer::Signer};
 use crate::{
+    amendment::{Amendment, Proposal},
     change::{Change, NewTopic, Readers},
     grant::Grant,
     limit::RECORDS_MAX,
+    record::Record,
     refusal::{Limited, Refusal, require_room},
     request::Request,
 };
@@ -22,7 +26,7 @@ impl Roster {
         (place, time): (Place, Timestamp),
     ) -> Result<BTreeSet<Grant>, Refusal> {
         let maker = self.member_of(request.signer());
-        let admin = maker
+        let admin = Some(self.maker_of(request.signer()))
             .filter(|member| self.was_admin(*member))
             .ok_or(Refusal::NotAdmin);
         let room = require_room(place.position, RECORDS_MAX, Limited::Records);
@@ -66,6 +70,90 @@ impl Roster {
             }
         }
         Ok(BTreeSet::new())
+    }
+
+    pub(super) fn propose(
+        &mut self,
+        dropped: RecordHash,
+        proposal: &Proposal,
+        place: Place,
+    ) -> Result<(), Refusal> {
+        require_effect(!self.has_proposal(dropped) && !self.has_settled(dropped))?;
+        match proposal {
+            Proposal::Topic { maker, topic } => {
+                self.carry_topic(*maker, topic.clone())?;
+                let grant = Grant::Topic(topic.id(self.space, *maker));
+                self.suspensions.insert(
+                    grant,
+                    Suspension {
+                        removal: dropped,
+                        place,
+                    },
+                );
+                self.answered_removals.insert(dropped);
+                self.last_amendment = place;
+            }
+            Proposal::Retraction { topic, message } => {
+                require_effect(self.lacks_retraction(*topic, *message))?
+            }
+        }
+        self.proposals.insert(dropped, proposal.clone());
+        Ok(())
+    }
+
+    /// The retractions that no admin has repeated, and whose loss the owner has not accepted. Each has its dropped record.
+    pub fn proposed_retractions(&self) -> impl Iterator<Item = (RecordHash, TopicId, EntryHash)> {
+        self.proposals.iter().filter_map(|(dropped, proposal)| {
+            let Proposal::Retraction { topic, message } = *proposal else {
+                return None;
+            };
+            let is_open = self.lacks_retraction(topic, message) && !self.has_settled(*dropped);
+            is_open.then_some((*dropped, topic, message))
+        })
+    }
+
+    pub(crate) fn has_proposal(&self, dropped: RecordHash) -> bool {
+        self.proposals.contains_key(&dropped)
+    }
+
+    pub(crate) fn proposal_count(&self) -> usize {
+        self.proposals.len()
+    }
+
+    fn lacks_retraction(&self, topic: TopicId, message: EntryHash) -> bool {
+        self.topics
+            .get(&topic)
+            .is_some_and(|listed| !listed.retracted.contains(&message))
+    }
+
+    /// The topic that one of this roster's records has created, if any.
+    pub fn topic_created_by(&self, record: &Record) -> Option<TopicId> {
+        match self.proposal_for(record)? {
+            Proposal::Topic { maker, topic } => Some(topic.id(self.space, maker)),
+            Proposal::Retraction { .. } => None,
+        }
+    }
+
+    /// What another branch could propose in place of one of this roster's records.
+    pub(crate) fn proposal_for(&self, record: &Record) -> Option<Proposal> {
+        if let Some(Amendment::Propose { proposal, .. }) = record.amendment() {
+            return Some(proposal.clone());
+        }
+        let request = record.request()?;
+        match request.change() {
+            Change::CreateTopic(topic) => Some(Proposal::Topic {
+                maker: self.maker_of(request.signer()),
+                topic: topic.clone(),
+            }),
+            &Change::Retract { topic, message } => Some(Proposal::Retraction { topic, message }),
+            _ => None,
+        }
+    }
+
+    /// A member has the id of its first device, so that device needs no join to show whose it is.
+    fn maker_of(&self, device: NodeId) -> MemberId {
+        self.member_of(device)
+            .unwrap_or(MemberId::from_bytes(*device.as_bytes()))
     }
 
     fn carry_topic(&mut self, maker: MemberId, mut topic: NewTopic) -> Result<(), Refusal> {

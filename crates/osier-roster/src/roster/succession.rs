@@ -45,6 +45,7 @@ impl Roster {
             members: BTreeMap::new(),
             devices: BTreeMap::new(),
             strays: BTreeSet::new(),
+            proposals: BTreeMap::new(),
             links: BTreeMap::new(),
             closed_links: BTreeMap::new(),
             archives: BTreeMap::new(),

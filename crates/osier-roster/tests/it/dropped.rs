@@ -2,7 +2,8 @@
 
 use osier_core::{Cut, WriteAccess, testing::secret};
 use osier_roster::{
-    Amendment, Bringer, Change, Grant, Record, Refusal, Request, Revision, Sequencer,
+    Amendment, Bringer, Change, Grant, Readers, Record, Refusal, Request, Revision, Sequencer,
+    Writers,
 };
 
 use crate::club::*;
@@ -224,4 +225,54 @@ fn a_sequencer_cannot_make_a_strays_entries_count() {
     };
     assert!(!amends(&mut club, Amendment::Revise(vec![revision])));
     club.join(STRANGER, INVITE).unwrap();
+}
+
+/// `ROS-23`. The link may have been replaced because it had leaked.
+#[test]
+fn what_a_device_of_an_outdated_link_has_done_waits_for_a_person() {
+    let (mut moved, mut old) = parted();
+    moved.does(recovery_of(ADMIN), Change::ReplaceRecovery(link(NEW_LINK)));
+    old.add_device(STRANGER, recovery_of(ADMIN)).unwrap();
+    old.does(
+        STRANGER,
+        Change::CreateTopic(new_topic("plans", Readers::All, Writers::Readers)),
+    );
+    let (topic, (_, message)) = (moved.topic("general"), last_entry(&moved.log));
+    old.does(STRANGER, Change::Retract { topic, message });
+    assert_eq!(make_good(&mut moved, &old, false), 0);
+
+    let mut moved_again = moved.clone();
+    moved_again.moves(10);
+    make_good(&mut moved, &old, true);
+    assert_eq!(make_good(&mut moved, &old, true), 0);
+    make_good(&mut moved_again, &moved, true);
+    for mut club in [moved, moved_again] {
+        assert!(club.reads(OTHER_SERVER, "plans") && !club.reads(BOB, "plans"));
+        assert!(club.roster().topics()[&topic].retracted.is_empty());
+        assert_eq!(club.roster().proposed_retractions().count(), 1);
+
+        let lost = club
+            .roster()
+            .suspensions()
+            .map(|(_, record)| record)
+            .collect();
+        club.does(recovery_of(OWNER), Change::AcceptLoss(lost));
+        club.does(ADMIN, Change::Retract { topic, message });
+        assert!(club.reads(BOB, "plans"));
+        assert_eq!(club.roster().proposed_retractions().count(), 0);
+    }
+}
+
+/// `ROS-23`.
+#[test]
+fn a_retraction_outlives_the_join_of_its_admin() {
+    let (mut moved, mut old) = parted();
+    moved.does(ADMIN, remove(EVE, false));
+    old.join(STRANGER, INVITE).unwrap();
+    old.does(OWNER, Change::AddAdmin(member(STRANGER)));
+    let (topic, (_, message)) = (moved.topic("general"), last_entry(&moved.log));
+    old.does(STRANGER, Change::Retract { topic, message });
+    make_good(&mut moved, &old, true);
+    assert!(!moved.reads(STRANGER, "general"));
+    assert!(moved.roster().topics()[&topic].retracted.contains(&message));
 }

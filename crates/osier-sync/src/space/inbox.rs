@@ -4,8 +4,8 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use osier_core::{MemberId, NodeId, Note, RosterStep, Timestamp, TopicId};
 use osier_roster::{
-    Body, Change, Dropped, Exchange, Log, Position, Record, Refusal, Request, Revision, Staged,
-    Submission, Term,
+    Body, Dropped, Exchange, Log, Position, Record, Refusal, Request, Revision, Staged, Submission,
+    Term,
 };
 
 use super::{
@@ -113,14 +113,13 @@ impl Effects {
         let appended = staged.offer(records);
         assert!(appended.is_ok(), "a sequencer writes only valid records");
         for record in records {
-            if let (Some(request), Some(log)) = (record.request(), staged.log())
-                && let Change::CreateTopic(topic) = request.change()
-                && let Some(maker) = log.roster().member_of(request.signer())
+            if let Some(topic) = staged
+                .log()
+                .and_then(|log| log.roster().topic_created_by(record))
             {
-                let topic = topic.id(log.roster().space(), maker);
                 self.created.push(topic);
                 // This node may have it open from the dropped branch.
-                if matches!(record.body(), Body::Carried { .. }) {
+                if !matches!(record.body(), Body::Change { .. }) {
                     self.directives.push((topic, Directive::Declare(now)));
                 }
             }

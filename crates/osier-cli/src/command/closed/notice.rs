@@ -75,6 +75,9 @@ pub(super) fn of_roster(space: &str, roster: &Roster) -> Vec<String> {
         }
         return notices;
     }
+    if !roster.lost.is_empty() && roster.halt.is_none() {
+        notices.push(format!("`osier space members {space}` lists changes that were lost with a server. Make those again that should stand; then `osier space accept-losses {space}` ends the list, on the owner with --recovery-link."));
+    }
     for removal in &roster.suspended {
         notices.push(format!("Suspended, because on a lost server {}. Remove what should stay away; the owner lifts all suspensions with `osier space accept-losses {space} --recovery-link LINK`.", removal.text));
     }

@@ -1,11 +1,44 @@
 //! Says what a lost record did, for a person.
 
-use osier_roster::{Amendment, Body, Change, Grant, Record, Roster};
+use osier_core::{EntryHash, NodeId, TopicId};
+use osier_roster::{Amendment, Body, Change, Grant, Log, MemberRole, Record, Roster};
 
 use super::LostChange;
 
+/// What this node has lost itself, and for an admin also the retractions that others have lost.
+pub(super) fn changes(log: &Log, node: NodeId) -> Vec<LostChange> {
+    let roster = log.roster();
+    let removals = log.lost_removals();
+    let own = log.lost_records();
+    let mut changes: Vec<LostChange> = own
+        .iter()
+        .map(|record| LostChange {
+            text: describe(roster, record),
+            is_removal: removals.contains(record),
+        })
+        .collect();
+    let member = roster
+        .member_of(node)
+        .and_then(|member| roster.member(member));
+    if member.is_some_and(|member| member.role != MemberRole::Member) {
+        for (dropped, topic, message) in roster.proposed_retractions() {
+            if own.iter().all(|record| record.hash() != dropped) {
+                changes.push(LostChange {
+                    text: retraction(topic, message),
+                    is_removal: false,
+                });
+            }
+        }
+    }
+    changes
+}
+
+fn retraction(topic: TopicId, message: EntryHash) -> String {
+    format!("in topic {topic}, a message was retracted: {message}")
+}
+
 /// The ids are whole, so that a person can repeat the change.
-pub(super) fn describe(roster: &Roster, record: &Record) -> String {
+fn describe(roster: &Roster, record: &Record) -> String {
     let request = match record.body() {
         Body::Term(term) if term.signer() != roster.owner_key() => {
             return format!(
@@ -25,6 +58,10 @@ pub(super) fn describe(roster: &Roster, record: &Record) -> String {
             amendment: Amendment::Strays(_),
             ..
         } => return "a join was found to be lost".to_owned(),
+        Body::Amendment {
+            amendment: Amendment::Propose { .. },
+            ..
+        } => return "a topic or a retraction was found to be lost".to_owned(),
         Body::Amendment { .. } => return "a loss was declared".to_owned(),
         Body::Change { request, .. } | Body::Carried { request, .. } => request,
     };
@@ -48,7 +85,7 @@ pub(super) fn describe(roster: &Roster, record: &Record) -> String {
         Change::RemoveReader { topic, member } => {
             return format!("topic {topic} lost the reader {member}");
         }
-        Change::Retract { message, .. } => ("a message was retracted:", message),
+        Change::Retract { topic, message } => return retraction(*topic, *message),
         Change::AddAdmin(member) => ("a member became an admin:", member),
         Change::RemoveAdmin(member) => ("an admin became a member:", member),
         Change::SetArchive(server) => ("an archive was added:", &server.node),

@@ -3,11 +3,11 @@
 use std::{future::pending, time::Duration};
 
 use osier_core::{LinkKey, MemberId, NodeId, Timestamp, TopicId, Writing};
-use osier_roster::{LinkKind, Log, Readers, Record};
+use osier_roster::{LinkKind, Log, Readers};
 use osier_runtime::{Rosters, wall_clock};
 use tokio::sync::watch;
 
-use super::lost::{describe, suspension};
+use super::lost::{changes, suspension};
 use crate::{Result, Space};
 
 /// The longest wait for an expiry, since the clock may be set meanwhile.
@@ -34,6 +34,9 @@ pub struct Roster {
     /// Why this node cannot write, if the space waits for a person.
     pub halt: Option<Halt>,
     /// The changes that this node has shown, and that were lost with a server. [`Space::accept_losses`] clears it.
+    ///
+    /// An admin also finds the retractions here that another node has shown, and that the server could not record again. Those stay until
+    /// they are repeated, or the owner accepts their loss.
     pub lost: Vec<LostChange>,
     /// The removals that were lost with a server, and that the present one enforces all the same. Each lasts until it is
     /// repeated, or the owner [lifts it](Space::accept_losses).
@@ -230,11 +233,7 @@ impl Roster {
         let mut invites: Vec<Invite> = roster.links().iter().filter_map(Invite::of).collect();
         // The server records an expiry only with the next change.
         invites.retain(|invite| invite.expires.is_none_or(|end| now < end));
-        let removals = log.lost_removals();
-        let lost = |record: &Record| LostChange {
-            text: describe(roster, record),
-            is_removal: removals.contains(&record),
-        };
+
         Self {
             membership: Membership::of(log, node),
             me: roster.member_of(node),
@@ -244,7 +243,7 @@ impl Roster {
             archives: roster.archives().keys().copied().collect(),
             sequencer: roster.sequencer(),
             halt: Halt::of(log),
-            lost: log.lost_records().into_iter().map(lost).collect(),
+            lost: changes(log, node),
             suspended: roster
                 .suspensions()
                 .filter_map(|(grant, _)| suspension(roster, grant))

@@ -145,6 +145,11 @@ impl Space {
                 .map(|record| record.hash())
                 .collect();
             lost.extend(log.roster().suspensions().map(|(_, removal)| removal));
+            lost.extend(
+                log.roster()
+                    .proposed_retractions()
+                    .map(|(dropped, ..)| dropped),
+            );
             let lost = Vec::from_iter(lost);
             for records in lost.chunks(LISTED_MAX) {
                 let change = Change::AcceptLoss(records.iter().copied().collect());
