@@ -19,11 +19,24 @@ const CONFIRMATION_WAIT: Duration = Duration::from_secs(10);
 
 const POLL_EVERY: Duration = Duration::from_millis(100);
 
-pub(super) fn require_none(node: &Client, topic: &Topic) -> Result {
-    let Some(pending) = describe(topic, count_after_waiting(node, topic)?) else {
+pub(super) fn require_none(node: &Client, topics: &[Topic]) -> Result {
+    let deadline = Instant::now() + CONFIRMATION_WAIT;
+    let mut names = Vec::new();
+    let mut total = 0;
+    for topic in topics {
+        let count = count_after_waiting(node, topic, deadline)?;
+        if count > 0 {
+            names.push(one_line(&topic.name));
+            total += count;
+        }
+    }
+    let Some((topic, pending)) = topics
+        .first()
+        .and_then(|topic| Some((topic, describe(topic, total)?)))
+    else {
         return Ok(());
     };
-    let name = one_line(&topic.name);
+    let name = names.join(", ");
     let archive = if topic.closed.is_some() {
         "the space's server"
     } else {
@@ -42,6 +55,7 @@ pub(super) fn require_none(node: &Client, topic: &Topic) -> Result {
 pub(super) fn require_none_in_space(node: &Client, space: &Space) -> Result {
     let Spaces { mut spaces } = node.get("/v1/spaces")?;
     spaces.retain(|other| other.id != space.id);
+    let mut deleted = Vec::new();
     for topic in node.topics()?.topics {
         let lists = |space: &Space| {
             space
@@ -51,10 +65,10 @@ pub(super) fn require_none_in_space(node: &Client, space: &Space) -> Result {
                 .any(|listed| listed.id == topic.id)
         };
         if topic.id == space.id || (lists(space) && !spaces.iter().any(lists)) {
-            require_none(node, &topic)?;
+            deleted.push(topic);
         }
     }
-    Ok(())
+    require_none(node, &deleted)
 }
 
 pub(super) fn describe(topic: &Topic, count: u64) -> Option<String> {
@@ -68,7 +82,7 @@ pub(super) fn describe(topic: &Topic, count: u64) -> Option<String> {
 }
 
 /// A script that publishes and then leaves must not fail only because the confirmation is on its way.
-fn count_after_waiting(node: &Client, topic: &Topic) -> Result<u64> {
+fn count_after_waiting(node: &Client, topic: &Topic, deadline: Instant) -> Result<u64> {
     let mut pending = topic.status.pending;
     let is_syncing = matches!(topic.phase, Phase::Syncing | Phase::Behind);
     let has_archive = topic
@@ -81,8 +95,8 @@ fn count_after_waiting(node: &Client, topic: &Topic) -> Result<u64> {
     // While a timeline is open, the node asks for the confirmation within seconds.
     let path = format!("{}/timeline?newest=1", topic_path(topic.id.as_str()));
     let _timeline = node.stream::<TimelineEvent>(&path)?;
-    let started = Instant::now();
-    while pending > 0 && started.elapsed() < CONFIRMATION_WAIT {
+
+    while pending > 0 && Instant::now() < deadline {
         sleep(POLL_EVERY);
         pending = node.topic(topic.id.as_str())?.status.pending;
     }

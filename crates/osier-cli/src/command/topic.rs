@@ -75,7 +75,7 @@ pub(crate) fn run(context: &Context, command: TopicCommand) -> Result {
             let node = context.connect()?;
             let topic = node.topic(&topic)?;
             if !delete_history {
-                pending::require_none(&node, &topic)?;
+                pending::require_none(&node, std::slice::from_ref(&topic))?;
             }
             let was_archived = topic
                 .id
