@@ -87,6 +87,7 @@ impl Topic {
     /// A request that is still being dialled names a record before the exclusion. A provider that lacks the exclusion would
     /// grant it, get the entries written since, and pass them on.
     pub(super) fn renew_requests(&mut self, cx: &mut Context<'_>) {
+        self.renew_delivery(cx);
         let asked = self.peers_where(|node, peer| {
             self.admits(node)
                 && peer

@@ -99,6 +99,13 @@ impl Topic {
         }
     }
 
+    /// Ends the running delivery, so that the next one begins under the present roster.
+    pub(in crate::topic) fn renew_delivery(&mut self, cx: &mut Context<'_>) {
+        if let Some(light) = &mut self.light {
+            light.outbox.cancel(cx);
+        }
+    }
+
     /// The sequencer of a closed space, or else the home archive. After a failure, as on a full disk, the archives take turns.
     fn recipient(&self, failed_at: Option<NodeId>, me: NodeId) -> Option<NodeId> {
         let mut followed = self.followed().into_iter();
