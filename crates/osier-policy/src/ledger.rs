@@ -16,7 +16,7 @@
 //! | `statement` | what one checkpoint says |
 //! | `announcements` | the furthest checkpoint of each run, until it is settled |
 //! | `stores` | whether each store is in reach, and until when it is proven |
-//! | `hints` | signs of entries whose checkpoint has yet to come |
+//! | `hints`, `handshakes` | signs of entries whose checkpoint has yet to come |
 //! | `answers` | what archives say of runs that their checkpoints do not list |
 //! | `dormant` | the checkpoints of archives that have lost trust |
 //! | `own_log` | this node's store and its runs |
@@ -29,6 +29,7 @@ mod announcements;
 mod answers;
 mod compat;
 mod dormant;
+mod handshakes;
 mod hints;
 mod own_log;
 mod recovery;
@@ -47,8 +48,8 @@ use osier_core::{
 };
 
 use self::{
-    announcements::Announcements, answers::Answers, dormant::Dormant, hints::Hints,
-    own_log::OwnLog, recovery::RecoveryState, statement::Statement, stores::Stores,
+    announcements::Announcements, answers::Answers, dormant::Dormant, handshakes::Handshakes,
+    hints::Hints, own_log::OwnLog, recovery::RecoveryState, statement::Statement, stores::Stores,
     text::TextAsked,
 };
 pub use self::{
@@ -69,6 +70,7 @@ pub struct Ledger {
     announcements: Announcements,
     stores: Stores,
     hints: Hints,
+    handshakes: Handshakes,
     answers: Answers,
     /// Oldest first.
     dormant: Vec<Dormant>,
@@ -123,6 +125,7 @@ impl Ledger {
 
     /// Records that a node has presented its own checkpoint in a session, and so is in reach.
     pub fn meet(&mut self, heard: &Heard) {
+        self.handshakes.retain(|node| node != heard.node);
         if let Some(statement) = self.add(heard) {
             let has_changed = self.stores.meet(&statement);
             self.note_if(has_changed, Change::Standing);
@@ -162,7 +165,7 @@ impl Ledger {
 
     /// Covers the checkpoints that describe exactly this history. Returns whether there were any.
     pub fn cover_state(&mut self, set: SetSum, state: StateHash) -> bool {
-        let had_hint = self.hints.remove_state(state);
+        let had_hint = self.hints.remove_state(state) | self.handshakes.remove_state(state);
         let mut equal = self.uncovered();
         equal.retain(|known| known.checkpoint.set == set && known.checkpoint.state == state);
         for statement in &equal {
@@ -206,6 +209,7 @@ impl Ledger {
         }
         let previous = self.stores.newest_of(heard.key()).cloned();
         self.note_if(previous.is_none(), Change::Standing);
+        self.handshakes.learn(&statement);
         if self.stores.learn(&statement) {
             self.cover_hint(heard.node, statement.entries());
             if previous.is_none_or(|previous| self.may_have_gained_text(&previous, &statement)) {
@@ -231,10 +235,19 @@ impl Ledger {
         }
         self.vector.trim();
         self.stores.prove_held(&self.vector);
-        for (node, is_lost) in self.stores.adopt_departures() {
+        for (key @ (node, _), is_lost) in self.stores.adopt_departures() {
             if is_lost {
-                self.hints.retain(|other| other != node);
                 self.announcements.forgive_overflow(node);
+            }
+            // The loss of a replaced store says nothing of what its successor has shown.
+            if is_lost
+                && self
+                    .stores
+                    .unreplaced(node)
+                    .any(|store| store.newest.key() == key)
+            {
+                self.hints.retain(|other| other != node);
+                self.handshakes.retain(|other| other != node);
             }
             self.note(Change::Standing);
         }

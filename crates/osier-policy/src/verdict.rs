@@ -165,7 +165,8 @@ fn is_outdone<P: Proof>(
         .count();
     let stands_in = facts.me.has_everything && Some(facts.me.state) == state;
     let votes = agreeing.count() - disputed.saturating_sub(usize::from(stands_in));
-    !rule.outvotes(votes, ahead)
+    // A vote protects from liars, and this node has not lied about what it had.
+    facts.me.account == Account::Ahead || !rule.outvotes(votes, ahead)
 }
 
 /// Waits for the archives that have announced more, and fails if they cannot send it.

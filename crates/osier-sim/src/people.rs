@@ -242,6 +242,14 @@ impl World {
         self.call_then(new, join, Task::Call(self.keeping_only(new)));
     }
 
+    /// A space ends with the last copy of its roster, and leaves nothing to check.
+    pub(crate) fn has_last_roster(&self, node: NodeIndex) -> bool {
+        let is_left = |other: NodeIndex| {
+            other != node && !self.is_stolen(other) && !self.nodes[other].is_retired
+        };
+        self.space.is_some() && !(0..self.nodes_honest()).any(is_left)
+    }
+
     fn keeping_only(&self, device: NodeIndex) -> RosterCommand {
         request(Change::KeepDevices([self.node_id(device)].into()))
     }

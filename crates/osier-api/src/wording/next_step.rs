@@ -46,6 +46,10 @@ pub(super) fn describe(context: &TopicContext, state: &TopicState) -> Option<Str
             "Run `osier status {topic}` on {}, and follow its next step.",
             archives(context, &[*node])
         ),
+        NextStep::DeclareComplete if state.role == osier::Role::Peer => format!(
+            "Only an archive can accept it as it is. Join it again with `--role archive`, and then run {}.",
+            declaration(context)
+        ),
         NextStep::DeclareComplete if context.space.is_some() => {
             format!(
                 "To accept the whole space as it is, run {}.",

@@ -60,6 +60,7 @@ impl Ledger {
         self.set_aside(&counts);
         let had_stores = self.stores.retain(&counts);
         let had_hints = self.hints.retain(&counts);
+        self.handshakes.retain(&counts);
         self.announcements.retain(&counts);
         self.text.retain(&counts);
         self.note_if(had_stores || had_hints, Change::Standing);

@@ -41,6 +41,10 @@ impl Ledger {
         }
         is_covered
     }
+
+    pub(super) fn is_hinted(&self, node: NodeId) -> bool {
+        self.hints.entries(node).is_some() || self.handshakes.entries(node).is_some()
+    }
 }
 
 impl Hints {

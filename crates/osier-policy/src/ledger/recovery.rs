@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use osier_core::{EntryHash, NodeId, RunRow, StoreId, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use super::{Account, Change, Heard, Ledger, hints::Hints, stores::Presence};
+use super::{
+    Account, Change, Heard, Ledger, handshakes::Handshakes, hints::Hints, stores::Presence,
+};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct RecoveryState {
@@ -71,13 +73,14 @@ impl Ledger {
         self.recovery.declared = Some((now, self.store()));
         let mut ahead = self.announcements.overflowed().clone();
         let nodes = self.stores.newest().map(|newest| newest.node);
-        ahead.extend(nodes.filter(|node| self.hints.entries(*node).is_some()));
+        ahead.extend(nodes.filter(|node| self.is_hinted(*node)));
         self.stores.end(&Presence::Lost, |store| {
             let has_more =
                 ahead.contains(&store.newest.node) || !store.newest.is_held(&self.vector);
             store.account(&self.vector) != Account::Settled || has_more && store.has_ended()
         });
         self.hints = Hints::default();
+        self.handshakes = Handshakes::default();
         for node in ahead {
             self.announcements.forgive_overflow(node);
         }

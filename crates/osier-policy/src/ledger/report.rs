@@ -49,7 +49,9 @@ impl Ledger {
     /// `is_drained` says that a session with the node is valid evidence. What it has announced
     /// since is on its way by gossip, or the topic falls behind (`GOS-8`).
     pub fn account(&self, node: NodeId, is_drained: bool) -> Account {
-        let has_hint = !is_drained && self.hints.entries(node).is_some();
+        // With another store about, the drained one may have gone since.
+        let has_hint = !is_drained && self.is_hinted(node)
+            || self.handshakes.entries(node).is_some() && self.has_absent_store(node);
         if has_hint || self.announcements.overflowed().contains(&node) {
             return Account::Ahead;
         }
@@ -79,7 +81,10 @@ impl Ledger {
         let owed = self.announcements.owed_by(node, &self.vector);
         let owed = owed.map(|announcement| &announcement.statement);
         let absent = owed.filter(|owed| !self.stores.is_signer_in_reach(owed));
-        let entries = absent.map(|owed| owed.entries()).max();
+        let entries = absent
+            .map(|owed| owed.entries())
+            .max()
+            .or(self.handshakes.entries(node));
         Lack::Entries(entries.unwrap_or_else(|| self.announced(node)))
     }
 

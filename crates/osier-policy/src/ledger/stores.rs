@@ -125,9 +125,9 @@ impl Stores {
         }
     }
 
-    /// Believes the held checkpoints that say that another store is gone. Returns the node of each
+    /// Believes the held checkpoints that say that another store is gone. Returns each
     /// such store, and whether it was declared lost.
-    pub(super) fn adopt_departures(&mut self) -> Vec<(NodeId, bool)> {
+    pub(super) fn adopt_departures(&mut self) -> Vec<(StoreKey, bool)> {
         let proven = self.0.values().filter_map(|store| store.proven.as_ref());
         let covers: Vec<Cover> = proven.flat_map(|held| held.covers.clone()).collect();
         let mut adopted = Vec::new();
@@ -144,7 +144,7 @@ impl Stores {
                 (Presence::Unknown | Presence::Left, Sequel::Lost) => Presence::Lost,
                 _ => continue,
             };
-            adopted.push((cover.node, cover.sequel == Sequel::Lost));
+            adopted.push(((cover.node, cover.store), cover.sequel == Sequel::Lost));
         }
         adopted
     }

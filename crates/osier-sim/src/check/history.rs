@@ -70,8 +70,12 @@ impl History {
         }
     }
 
-    pub(super) fn archive_removed(&mut self, node: NodeIndex, archive: NodeIndex) {
-        self.removed.insert((node, archive));
+    pub(super) fn set_removed(&mut self, node: NodeIndex, archive: NodeIndex, is_removed: bool) {
+        if is_removed {
+            self.removed.insert((node, archive));
+        } else {
+            self.removed.remove(&(node, archive));
+        }
     }
 
     pub(super) fn wiped(&mut self, node: NodeIndex) {

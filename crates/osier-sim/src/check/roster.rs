@@ -194,18 +194,14 @@ impl World {
             self.checks.asked(self.now, node, topic);
         }
         for other in self.others(node) {
-            if !log.roster().archives().contains_key(&self.node_id(other)) {
+            let is_archive = log.roster().archives().contains_key(&self.node_id(other));
+            if !is_archive {
                 self.checks.truth.forgot(node, Some(other));
             }
             let removal = Change::RemoveArchive(self.node_id(other));
-            if log
-                .records()
-                .iter()
-                .filter_map(Record::request)
-                .any(|request| *request.change() == removal)
-            {
-                self.checks.history.archive_removed(node, other);
-            }
+            let mut requests = log.records().iter().filter_map(Record::request);
+            let is_removed = !is_archive && requests.any(|request| *request.change() == removal);
+            self.checks.history.set_removed(node, other, is_removed);
         }
         let Some(before) = before else {
             return;

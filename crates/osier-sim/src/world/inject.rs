@@ -60,7 +60,7 @@ impl World {
             Action::Start { node } => self.start_if_possible(node),
             Action::Crash { node, wipe, span } if self.is_up(node) && !self.calm => {
                 self.restart_in(node, span);
-                if wipe {
+                if wipe && !self.has_last_roster(node) {
                     self.wipe(node);
                     self.reach.met(Fault::LostDisk);
                 }

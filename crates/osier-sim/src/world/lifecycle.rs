@@ -238,7 +238,8 @@ impl World {
         let Node { storage, spec, .. } = &self.nodes[index];
         let topic = ticket.topic();
         let known = storage.store.topic(topic).expect("memory can be read");
-        if known.is_some() {
+        // A peer that has become an archive joins again.
+        if known.is_some_and(|known| (known.role, spec.role) != (Role::Peer, Role::Archive)) {
             return;
         }
         let newest = |entries| (Role::Replay, Retention::Newest { entries });

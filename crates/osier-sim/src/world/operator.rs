@@ -101,6 +101,13 @@ impl World {
             NextStep::ReachMembers(members) if self.stopped(members).len() < members.len() => {
                 return false;
             }
+            NextStep::ReachMembers(_) | NextStep::DeclareComplete
+                if self.nodes[node].spec.role == Role::Peer =>
+            {
+                self.stop(node);
+                self.nodes[node].spec.role = Role::Archive;
+                self.start(node);
+            }
             NextStep::ReachMembers(_) | NextStep::DeclareComplete => {
                 self.declare_complete(node, topic);
             }

@@ -15,6 +15,7 @@ mod derived;
 mod freshness;
 mod grant;
 mod granted;
+mod handshake;
 mod hint;
 mod known_fault;
 mod light;

@@ -106,7 +106,7 @@ fn own_word_waits_for(all: &[Row<'_>], facts: &TestFacts) -> Option<Vec<NodeId>>
 
 /// `POL-5`, `POL-206`: nothing is complete while announced entries are missing, unless the rule
 /// goes by votes and more nodes agree with the voucher than have announced such entries.
-/// Those have no vote, but this node may vote in the place of one.
+/// Those have no vote, but this node may vote in the place of one. Its own announcement is never outvoted.
 fn is_contradicted(rule: Rule, all: &[Row<'_>], voucher: Row<'_>, facts: &TestFacts) -> bool {
     let is_ahead = |row: &&Row<'_>| row.provider.account == Account::Ahead;
     let against =
@@ -118,7 +118,9 @@ fn is_contradicted(rule: Rule, all: &[Row<'_>], voucher: Row<'_>, facts: &TestFa
     let votes = voters.len() + usize::from(i_agree && !announcers.is_empty());
     let stands = match rule {
         Rule::StorageFirst | Rule::FirstTrusted => against == 0,
-        Rule::StrictMajority | Rule::Quorum { .. } => against == 0 || votes > against,
+        Rule::StrictMajority | Rule::Quorum { .. } => {
+            against == 0 || votes > against && facts.me.account != Account::Ahead
+        }
     };
     voucher.says() == Some(Coverage::Complete) && !stands
 }

@@ -6,7 +6,7 @@ use osier_sim::{Action, NodeSpec, SEC, World};
 use osier_status::{NextStep, SyncEvent};
 
 use super::support::{
-    entries, has_emitted, joined_through, no_violation, reaches, start_all, tuned, world,
+    entries, has_emitted, joined_through, no_violation, reaches, start_all, tuned, world, write,
 };
 
 const OWNER: usize = 0;
@@ -160,4 +160,23 @@ fn an_archive_whose_lost_entries_are_outvoted_is_listed_as_away() {
     let synced = world.state(OWNER, 0).unwrap().synced.unwrap();
     let away: Vec<_> = synced.away.iter().map(|away| away.node).collect();
     assert_eq!(away, [world.node_id(THIRD)]);
+}
+
+/// `CMP-210`.
+#[test]
+fn an_owner_in_the_role_peer_is_told_how_to_end_its_recovery() {
+    let mut world = world(vec![NodeSpec::peer(), NodeSpec::replay(2)]);
+    (0..2).for_each(|node| world.start(node));
+    write(&mut world, 0, 1);
+    world.act(&Action::BackUp { node: 0 });
+    write(&mut world, 0, 20);
+    world.run_for(120 * SEC);
+    world.stop(0);
+    world.restore(0);
+    world.start(0);
+    for _ in 0..3 {
+        world.run_for(30 * SEC);
+        world.follow_next_step(&[0], 0);
+    }
+    assert!(!world.detail(0, 0).unwrap().is_recovering);
 }

@@ -6,7 +6,7 @@ use osier_status::{Convergence, TopicPhase};
 use osier_sync::Rule;
 use strum::IntoEnumIterator;
 
-use super::support::{entries, no_violation, phase, reaches, synced, world};
+use super::support::{entries, no_violation, phase, reaches, synced, world, write};
 
 /// Entries that each archive has written.
 const EACH: u64 = 6;
@@ -268,5 +268,41 @@ fn a_voter_that_has_pruned_brings_back_no_overwritten_value() {
     assert_eq!(
         (shown.unproven, shown.values.list[0].key.as_str()),
         (None, "place")
+    );
+}
+
+/// `POL-206`, `CMP-210`.
+#[test]
+fn no_majority_outvotes_what_an_archive_knows_that_it_has_lost() {
+    let owner = NodeSpec {
+        rule: Rule::StrictMajority,
+        ..NodeSpec::archive()
+    };
+    let owner = owner
+        .trusting(1, 10, Role::Archive)
+        .trusting(2, 10, Role::Archive);
+    let mut world = world(vec![
+        owner,
+        NodeSpec::archive(),
+        NodeSpec::archive(),
+        NodeSpec::light(2),
+    ]);
+    (0..4).for_each(|node| world.start(node));
+    write(&mut world, 0, 1);
+    world.act(&Action::BackUp { node: 0 });
+    world.partition(&[0, 3], &[1, 2]);
+    write(&mut world, 0, 20);
+    world.run_for(60 * SEC);
+    world.stop(0);
+    world.restore(0);
+    world.start(0);
+    world.run_for(10 * SEC);
+    world.reconnect(&[0, 3], &[1, 2]);
+    world.run_for(120 * SEC);
+    assert_eq!(phase(&world, 0), Some(TopicPhase::Failed));
+    let detail = world.detail(0, 0).unwrap();
+    assert!(
+        detail.is_recovering && detail.next_step.is_some(),
+        "{detail:?}"
     );
 }

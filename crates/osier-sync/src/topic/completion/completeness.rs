@@ -210,9 +210,14 @@ impl Topic {
         &mut self,
         node: NodeId,
         theirs: Summary,
+        opened: Timestamp,
         cx: &mut Context<'_>,
     ) {
         self.note_summary(node, &theirs, cx.now);
+        if self.is_archive(node) && theirs.state != self.held.summary.state {
+            self.ledger
+                .await_checkpoint(node, theirs.set.count(), theirs.state, opened);
+        }
         if !self.is_whole() && self.is_archive(node) {
             // A timeline must not be proven between the handshake and its checkpoint (`CMP-223`).
             self.ledger

@@ -71,7 +71,9 @@ impl Topic {
         if archives.iter().any(is_retried) {
             return None;
         }
-        if !self.may_decide(&archives, me) {
+        // An owner that has joined again as a peer has nobody else to ask. It has to become an archive first.
+        let is_only_decider = self.role == Role::Peer && self.is_only_archive(me);
+        if !self.may_decide(&archives, me) && !is_only_decider {
             let mut drained = archives
                 .iter()
                 .filter(|node| self.peers[*node].proof().is_some());

@@ -179,7 +179,7 @@ impl Topic {
         }));
         self.remember_role(client, hello.role, cx.me);
         self.connected(client, cx);
-        self.on_session_summary(client, hello.summary, cx);
+        self.on_session_summary(client, hello.summary, cx.wall, cx);
     }
 
     pub(crate) fn on_client_checkpoints(

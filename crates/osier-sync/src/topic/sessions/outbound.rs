@@ -368,6 +368,7 @@ impl Topic {
         // A quiet fetch expects a difference, and its claim is on record already.
         let verifies = outbound.verifies && !outbound.is_quiet;
         let with_token = matches!(outbound.stage, Stage::Dialing { with_token: true });
+        let opened = outbound.opened_wall;
         outbound.stage = Stage::Streaming(Granted {
             session,
             snapshot,
@@ -393,7 +394,7 @@ impl Topic {
         }
         self.remember_role(provider, role, cx.me);
         self.connected(provider, cx);
-        self.on_session_summary(provider, snapshot, cx);
+        self.on_session_summary(provider, snapshot, opened, cx);
         self.extend_deadline(provider, cx);
         let resumed = mode == Mode::Resume || (with_token && mode == Mode::Equal);
         let started = SyncEvent::SyncStarted {

@@ -1,0 +1,84 @@
+//! Sessions that something overtakes before their handshake has ended.
+
+use osier_core::Role;
+use osier_roster::Change;
+use osier_sim::{Action, MS, NodeSpec, Person, SEC};
+
+use super::support::{no_violation, running, sessions_begun, tuned, write};
+
+/// `CMP-223`. The restored archive has fewer entries than its earlier store, and one that nobody else has.
+#[test]
+fn a_checkpoint_from_before_a_restore_does_not_answer_for_a_later_handshake() {
+    let (restored, other, author, joiner) = (0, 1, 2, 3);
+    let specs = vec![
+        NodeSpec::archive().trusting(other, 10, Role::Archive),
+        NodeSpec::archive(),
+        NodeSpec::peer(),
+        NodeSpec::peer().trusting(other, 10, Role::Archive),
+    ];
+    let mut world = tuned(specs, |_| {});
+    (0..joiner).for_each(|node| world.start(node));
+    write(&mut world, restored, 1);
+    world.act(&Action::BackUp { node: restored });
+    world.stop(author);
+    write(&mut world, other, 5);
+    world.stop(restored);
+    world.run_for(30 * SEC);
+
+    world.partition(&[other], &[restored, author, joiner]);
+    world.restore(restored);
+    world.start(restored);
+    world.start(author);
+    write(&mut world, author, 1);
+    world.stop(author);
+    assert_eq!(world.stored_count(restored, 0), 2);
+
+    world.limit_downlink(joiner, 1);
+    world.start(joiner);
+    assert!(world.run_while(20 * SEC, |world| sessions_begun(world, joiner, 0) == 0));
+    world.partition(&[restored], &[joiner]);
+    world.disconnect(restored, joiner);
+    world.reconnect(&[other], &[joiner]);
+    world.run_for(90 * SEC);
+    no_violation(&world);
+    assert_eq!(world.stored_count(joiner, 0), 6);
+    assert_eq!(world.state(joiner, 0).unwrap().synced, None);
+}
+
+/// `CLO-6`. The second archive has not heard of the removal, and serves the removed device.
+#[test]
+fn a_request_from_before_a_removal_carries_no_later_message() {
+    let (server, stale, removed, author) = (0, 1, 2, 3);
+    for spec in [NodeSpec::peer(), NodeSpec::light(10)] {
+        for delay in [0, 200 * MS, 1_000 * MS, 1_900 * MS] {
+            let host = NodeSpec {
+                person: Person::SameAs(server),
+                ..NodeSpec::archive()
+            };
+            let mut world = running(&[host, NodeSpec::peer(), spec.clone()], |knobs| {
+                knobs.closed = 1
+            });
+            world.change_roster(server, Change::SetArchive(world.server(stale)));
+            world.run_for(10 * SEC);
+            world.stop(author);
+            world.partition(&[server], &[stale, removed]);
+            world.partition(&[author], &[removed]);
+            world.remove_member(removed);
+
+            world.partition(&[author], &[stale]);
+            world.start(author);
+            let id = world.node_id(removed);
+            assert!(world.run_while(10 * SEC, |world| {
+                world
+                    .roster(author)
+                    .is_none_or(|log| log.roster().lists(id))
+            }));
+            world.publish(author, 0, 1);
+            world.run_for(delay);
+            world.reconnect(&[author], &[stale]);
+            world.run_for(30 * SEC);
+            no_violation(&world);
+            assert_eq!(world.stored_count(removed, 0), 0);
+        }
+    }
+}
