@@ -169,9 +169,10 @@ pub(super) fn run(context: &Context, command: ClosedCommand) -> Result {
     }
     if change.action == Action::AcceptLosses && change.recovery_link.is_some() {
         for removal in node.get::<Roster>(&path)?.suspended {
-            context
-                .out
-                .note(one_line(&format!("giving up that {}", removal.text)));
+            context.out.note(one_line(&format!(
+                "lifting the suspension for this: {}",
+                removal.text
+            )));
         }
     }
     let roster: Roster = node.post_slow(&path, &change)?;

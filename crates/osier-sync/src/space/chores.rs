@@ -34,6 +34,8 @@ pub(super) struct Chores {
     term: Option<RecordHash>,
     declarations: BTreeMap<TopicId, Timestamp>,
     returns: BTreeSet<(TopicId, NodeId)>,
+    /// The former sequencers that have sent their dropped branches in this term. Those may have further topics.
+    compared: BTreeSet<NodeId>,
     /// Whether each listed node is outdated, where the roster says otherwise.
     releases: BTreeMap<NodeId, bool>,
     unreviewed: BTreeSet<TopicId>,
@@ -62,6 +64,22 @@ impl Chores {
         self.declarations
             .extend(news.declared.map(|time| (topic, time)));
         *news != TopicNews::default()
+    }
+
+    /// A node has answered this one's stream with its position, which follows all of its records.
+    pub(super) fn note_compared(&mut self, log: &Log, node: NodeId) {
+        self.begin_term(log);
+        if log.takes_handover_from(node) {
+            self.compared.insert(node);
+        }
+    }
+
+    /// The former sequencers that have handed over entries, and not yet their rosters.
+    pub(super) fn uncompared(&self) -> BTreeSet<NodeId> {
+        let formers = self.returns.iter().map(|(_, former)| *former);
+        formers
+            .filter(|former| !self.compared.contains(former))
+            .collect()
     }
 
     pub(super) fn note_release(&mut self, log: &Log, node: NodeId, is_outdated: bool) {
@@ -105,6 +123,7 @@ impl Chores {
     fn begin_term(&mut self, log: &Log) {
         let term = log.roster().last_term();
         if self.term.replace(term) != Some(term) {
+            self.compared.clear();
             self.seen.clear();
             let own = log
                 .dropped_branches()
@@ -149,11 +168,9 @@ impl Chores {
             return Some(Chore::Review);
         }
         // Some of what has returned may count only after the review.
-        if let Some(&(topic, former)) = self
-            .returns
-            .iter()
-            .find(|(topic, _)| !self.unreviewed.contains(topic))
-        {
+        if let Some(&(topic, former)) = self.returns.iter().find(|(topic, former)| {
+            !self.unreviewed.contains(topic) && self.compared.contains(former)
+        }) {
             return Some(Chore::Amend(Amendment::Return { topic, former }, wall));
         }
         let (&node, &is_outdated) = self.releases.first_key_value()?;
@@ -164,6 +181,12 @@ impl Chores {
 impl Space {
     /// Returns whether the space has something to do.
     pub(crate) fn note_news(&mut self, topic: TopicId, news: &TopicNews, now: Instant) -> bool {
+        if let Some(former) = news
+            .returned_by
+            .filter(|former| CAN_SEQUENCE && !self.chores.compared.contains(former))
+        {
+            self.visit(former, now);
+        }
         CAN_SEQUENCE && self.chores.note_news(topic, news, now)
     }
 

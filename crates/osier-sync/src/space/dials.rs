@@ -92,6 +92,9 @@ impl Space {
                 self.visit_at(former, cx.now);
             }
         }
+        for former in self.chores.uncompared() {
+            self.visit(former, cx.now);
+        }
     }
 
     /// Asks other members for their roster while the sequencer is away, since any of them may have heard of a new one.

@@ -388,6 +388,9 @@ impl Space {
         {
             self.chores
                 .note_release(log, stream.peer, stream.is_outdated);
+            if stream.origin != Origin::Peer {
+                self.chores.note_compared(log, stream.peer);
+            }
         }
         stream.theirs = position;
         stream.is_level = true;

@@ -88,7 +88,7 @@ pub(super) fn of_roster(space: &str, roster: &Roster) -> Vec<String> {
             .find(|topic| topic.id == listed.topic)
             .map_or("", |topic| &topic.name);
         let (topic, device, count) = (listed.topic.short(), listed.device.short(), listed.entries);
-        notices.push(format!("Messages of the device {device} in {topic_name:?} are not shown: its access has ended, or was lost with a server. If you trust them, run `osier space settle {space} {topic} {device} --take {count}`."));
+        notices.push(format!("Messages of the device {device} in {topic_name:?} are not shown: its access has ended, or was lost with a server. Edits and retractions may be among them. If you trust them, run `osier space settle {space} {topic} {device} --take {count}`."));
     }
     if let Some(nodes) = list(roster.outdated.iter().map(Hex::short)) {
         notices.push(format!(

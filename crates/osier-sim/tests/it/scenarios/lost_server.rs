@@ -626,3 +626,36 @@ fn a_suspended_topic_is_handed_over_and_moves_with_its_space() {
     assert_eq!(world.sequencer(), Some(WITNESS));
     assert_eq!(entries(&world, WITNESS), 3);
 }
+
+/// `CLO-15`. The old server hears of the term from a member, and offers its entries before its roster.
+#[test]
+fn a_handover_is_not_over_before_the_old_roster_has_arrived() {
+    let (old, new, owner) = (1, 2, 0);
+    let host = NodeSpec {
+        person: Person::Nobody,
+        ..NodeSpec::archive()
+    };
+    let phone = NodeSpec {
+        person: Person::SameAs(owner),
+        ..NodeSpec::peer()
+    };
+    let mut world = running(&[host.clone(), host, phone], |knobs| knobs.closed = 1);
+    write(&mut world, owner, 1);
+    let (topic, message) = (world.topic(0), first_message(&world));
+    world.move_space(owner, old);
+    world.run_for(30 * SEC);
+    world.stop(owner);
+    world.change_roster(3, Change::Retract { topic, message });
+    stop_all(&mut world);
+    world.start(owner);
+    world.start(new);
+    assert!(world.replace_server(owner, new));
+    world.run_for(10 * SEC);
+    world.start(old);
+    assert!(world.run_while(30 * SEC, |world| roster(world, new).awaits_handover()));
+    assert!(
+        roster(&world, new).topics()[&topic]
+            .retracted
+            .contains(&message)
+    );
+}

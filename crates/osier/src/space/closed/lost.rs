@@ -110,7 +110,7 @@ pub(super) fn suspension(roster: &Roster, grant: Grant) -> Option<LostChange> {
         Grant::Topic(topic) => (
             None,
             format!(
-                "a topic was removed, or made by a device that is no admin's now: {}",
+                "a topic was removed, or made by a device that may not have been an admin's: {}",
                 named(topic)
             ),
         ),
