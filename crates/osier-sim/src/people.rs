@@ -245,7 +245,10 @@ impl World {
     /// A space ends with the last copy of its roster, and leaves nothing to check.
     pub(crate) fn has_last_roster(&self, node: NodeIndex) -> bool {
         let is_left = |other: NodeIndex| {
-            other != node && !self.is_stolen(other) && !self.nodes[other].is_retired
+            other != node
+                && !self.is_stolen(other)
+                && !self.nodes[other].is_retired
+                && self.checks.rosters.stored(other).is_some()
         };
         self.space.is_some() && !(0..self.nodes_honest()).any(is_left)
     }
