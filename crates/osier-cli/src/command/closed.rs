@@ -168,7 +168,13 @@ pub(super) fn run(context: &Context, command: ClosedCommand) -> Result {
         devices = own_devices(&node.get(&path)?).to_vec();
     }
     if change.action == Action::AcceptLosses && change.recovery_link.is_some() {
-        for removal in node.get::<Roster>(&path)?.suspended {
+        let before: Roster = node.get(&path)?;
+        for change in before.lost {
+            context
+                .out
+                .note(one_line(&format!("going on without this: {}", change.text)));
+        }
+        for removal in before.suspended {
             context.out.note(one_line(&format!(
                 "lifting the suspension for this: {}",
                 removal.text

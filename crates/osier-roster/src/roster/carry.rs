@@ -94,7 +94,7 @@ impl Roster {
                 self.last_amendment = place;
             }
             Proposal::Retraction { topic, message } => {
-                require_effect(self.lacks_retraction(*topic, *message))?
+                require_effect(self.lacks_retraction(*topic, *message))?;
             }
         }
         self.proposals.insert(dropped, proposal.clone());

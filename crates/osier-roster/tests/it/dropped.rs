@@ -1,6 +1,6 @@
 //! What the sequencer of an upgraded space makes good of a dropped branch, and what it cannot do by the same means.
 
-use osier_core::{Cut, WriteAccess, testing::secret};
+use osier_core::{Cut, Timestamp, WriteAccess, testing::secret};
 use osier_roster::{
     Amendment, Bringer, Change, Grant, Readers, Record, Refusal, Request, Revision, Sequencer,
     Writers,
@@ -275,4 +275,16 @@ fn a_retraction_outlives_the_join_of_its_admin() {
     make_good(&mut moved, &old, true);
     assert!(!moved.reads(STRANGER, "general"));
     assert!(moved.roster().topics()[&topic].retracted.contains(&message));
+}
+
+/// `ROS-23`.
+#[test]
+fn a_retraction_that_is_later_than_the_removal_of_its_device_erases_nothing() {
+    let (mut moved, mut old) = parted();
+    moved.does(ADMIN, keep(&[ADMIN]));
+    old.now = Timestamp::from_millis(moved.now.as_millis() + 1);
+    let (topic, (_, message)) = (moved.topic("general"), last_entry(&moved.log));
+    old.does(PHONE, Change::Retract { topic, message });
+    make_good(&mut moved, &old, true);
+    assert_eq!(moved.roster().proposed_retractions().count(), 1);
 }

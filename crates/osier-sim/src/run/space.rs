@@ -47,7 +47,21 @@ pub(super) fn repair(world: &mut World) -> Vec<Core> {
         }
     }
     agree(world);
+    repeat_proposed_retractions(world);
     cores(world).unwrap_or_default()
+}
+
+/// The admins do as their status says.
+fn repeat_proposed_retractions(world: &mut World) {
+    for node in world.running_nodes() {
+        let Some(log) = world.roster(node).cloned() else {
+            continue;
+        };
+        for (_, topic, message) in log.roster().proposed_retractions() {
+            // Only an admin who reads the topic succeeds.
+            let _ = world.attempt(node, &request(Change::Retract { topic, message }));
+        }
+    }
 }
 
 /// Only a lost server may need a person.

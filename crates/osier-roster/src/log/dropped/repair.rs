@@ -98,7 +98,10 @@ impl Repair<'_> {
     fn carry_request(&mut self, dropped: &Record, time: Timestamp, request: &Request) {
         let carried =
             Record::of_carried(self.sequencer.secret, (self.head(), time), request.clone());
-        if self.may_carry(request) && self.chain.push(&carried).is_ok() {
+        if self.may_carry(request)
+            && !self.retracts_after_removal(request, time)
+            && self.chain.push(&carried).is_ok()
+        {
             self.await_messages(dropped);
         } else {
             self.propose(dropped, dropped.hash());
@@ -186,6 +189,32 @@ impl Repair<'_> {
             }
             change => change.is_about_joining(),
         }
+    }
+
+    /// An honest server that was cut off goes on taking a thief's requests. If its clock is wrong, an admin only has to repeat one.
+    fn retracts_after_removal(&self, request: &Request, asked: Timestamp) -> bool {
+        let roster = &self.chain.roster;
+        let signer = request.signer();
+        let is_admin = roster
+            .live_member_of(signer)
+            .is_some_and(|member| roster.is_admin(member));
+        if is_admin || !matches!(request.change(), Change::Retract { .. }) {
+            return false;
+        }
+        let rights = [
+            Some(Grant::Device(signer)),
+            roster.member_of(signer).map(Grant::Admin),
+        ];
+        let mut since = self
+            .chain
+            .records
+            .iter()
+            .zip(&self.chain.removed)
+            .skip(self.shared);
+        since.any(|(record, removed)| {
+            matches!(record.body(), Body::Change { time, .. } if *time < asked)
+                && rights.iter().flatten().any(|right| removed.contains(right))
+        })
     }
 
     fn has_acted_as_admin(&self, member: MemberId) -> bool {
