@@ -56,7 +56,7 @@ fn a_request_from_before_a_removal_carries_no_later_message() {
                 ..NodeSpec::archive()
             };
             let mut world = running(&[host, NodeSpec::peer(), spec.clone()], |knobs| {
-                knobs.closed = 1
+                knobs.closed = 1;
             });
             world.change_roster(server, Change::SetArchive(world.server(stale)));
             world.run_for(10 * SEC);

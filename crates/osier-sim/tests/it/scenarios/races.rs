@@ -129,3 +129,22 @@ fn a_light_node_without_an_archive_passes_its_messages_to_a_trusted_peer() {
         (1, Some(1))
     );
 }
+
+/// `LGT-18`. A refusal would make the member a replay node, which does not offer what it has kept.
+#[test]
+fn a_light_member_refills_a_wiped_server_that_offloads() {
+    let mut world = running(&[NodeSpec::light(4)], |knobs| {
+        (knobs.closed, knobs.buckets, knobs.offloads) = (2, 1, 100);
+    });
+    for _ in 0..20 {
+        world.publish(MEMBER, 0, 1);
+        world.run_for(50 * MS);
+    }
+    assert_eq!(world.pending(MEMBER, 0), Some(0));
+    world.crash(SERVER);
+    world.wipe(SERVER);
+    world.start(SERVER);
+    world.run_for(120 * SEC);
+    no_violation(&world);
+    assert_eq!(world.stored_count(SERVER, 0), 20);
+}

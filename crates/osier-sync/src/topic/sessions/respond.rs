@@ -42,8 +42,10 @@ impl Topic {
                 limit::EXCERPTS_PER_PEER_MAX,
             )
         };
-        let keeps_all =
-            self.is_whole() && (self.role != Role::Replay || self.acts_as_archive(cx.me));
+        // An archive that has lost its disk does not read its bucket yet, and needs what its light members have kept.
+        let will_offload = self.is_archive(cx.me) && self.own_bucket.url.is_some();
+        let keeps_all = self.is_whole()
+            && (self.role != Role::Replay || self.acts_as_archive(cx.me) || will_offload);
         if self.is_light() || side == Side::Refresher && !keeps_all {
             return cx.push(Output::refusal(
                 ask,
