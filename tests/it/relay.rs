@@ -1,6 +1,7 @@
 //! A Nostr client and the relay of one node.
 
 pub(crate) mod access;
+pub(crate) mod app_data;
 pub(crate) mod cases;
 pub(crate) mod compression;
 pub(crate) mod coverage;
@@ -9,10 +10,12 @@ pub(crate) mod erasure;
 pub(crate) mod faulty_relays;
 pub(crate) mod finish;
 pub(crate) mod frames;
+pub(crate) mod full;
 pub(crate) mod groups;
 pub(crate) mod mirror;
 pub(crate) mod moderation;
 pub(crate) mod nips;
+pub(crate) mod outcomes;
 pub(crate) mod quota;
 pub(crate) mod routes;
 pub(crate) mod search;

@@ -250,7 +250,11 @@ pub(crate) struct ImportArgs {
     /// Topic: name, id or id prefix
     pub(crate) topic: String,
     /// The file to read, or - for standard input
-    pub(crate) file: PathBuf,
+    #[arg(required_unless_present = "give_up")]
+    pub(crate) file: Option<PathBuf>,
+    /// Accept that an interrupted import stays partial; `osier status` shows its id
+    #[arg(long, value_name = "ID", conflicts_with_all = ["file", "plain", "keep_text", "restart"])]
+    pub(crate) give_up: Option<String>,
     /// Store every line as a text entry, without looking for Nostr events
     #[arg(long)]
     pub(crate) plain: bool,

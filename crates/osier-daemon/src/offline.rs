@@ -28,6 +28,9 @@ impl OfflineNode {
         let osier = builder(config, &bridge).open().await?;
         let attached = nostr::attach(reporter, bridge, &osier)?;
         let nostr = Arc::new(NostrService::new(&attached, &osier, config));
+        for topic in osier.topics()? {
+            nostr.importer.report_unfinished(&topic);
+        }
         let api = InProcess::new(osier.clone(), Some(nostr), config.limits.request_bytes_max);
         Ok(Self { osier, api })
     }

@@ -10,8 +10,8 @@ use std::{
 };
 
 use bytes::Bytes;
-use osier_core::{Entry, Item, TopicId, Verified, WireEntry};
-use osier_nostr::{Commit, ENTRY_KIND, Event, EventId};
+use osier_core::{Entry, Item, Label, SubjectId, TopicId, Verified, WireEntry};
+use osier_nostr::{Commit, ENTRY_KIND, Event, EventId, IMPORT_SUBJECT, nip::nip09, read_item};
 use osier_store::{ItemLocation, LogChange, LogItems, Lsn, Projection, RangeSets, Store, TopicNo};
 use parking_lot::Mutex;
 use redb::{ReadTransaction, ReadableTable, WriteTransaction};
@@ -244,7 +244,7 @@ impl EventDb {
 
     /// Remembers the events of a dropped entry that lacks text, because it may return with more.
     fn note_leaving(&self, lsn: Lsn, entry: &Entry, row: &EntryRow) {
-        let id_of = |item: &Item| Some(osier_nostr::read_item(item.bytes()?).ok()?.claimed_id());
+        let id_of = |item: &Item| Some(read_item(item.bytes()?).ok()?.claimed_id());
         let items = entry.items();
         let first = row
             .first
@@ -353,7 +353,7 @@ impl Projection for EventDb {
         moderation::dropped(change.txn(), &entries)?;
         for (position, item) in items(change.number(), &entries) {
             // No need to verify: no row points at the position of a forged event.
-            if let Ok(event) = osier_nostr::read_item(&item) {
+            if let Ok(event) = read_item(&item) {
                 let event = event.trust_stored();
                 writer.forget_copy(&event, &position, change.is_revocation())?;
                 writer.dropped(&event, &position)?;
@@ -384,7 +384,7 @@ impl Projection for EventDb {
         meta::set_pruned(&mut writer.tables.meta)?;
         writer.tables.entry.remove(&key::entry(topic, lsn))?;
         for (body, item) in entry.items().iter().zip(0_u16..) {
-            let Some(Ok(event)) = body.bytes().map(|bytes| osier_nostr::read_item(bytes)) else {
+            let Some(Ok(event)) = body.bytes().map(|bytes| read_item(bytes)) else {
                 continue;
             };
             // No need to verify: no row points at the position of a forged event.
@@ -399,6 +399,21 @@ impl Projection for EventDb {
             }
         }
         Ok(())
+    }
+
+    fn cleans_up(&self, entry: &Entry) -> bool {
+        let is_removal = |item| {
+            read_item(item).is_ok_and(|event| nip09::is_exempt_removal(&event.trust_stored()))
+        };
+        // An import that has filled the topic must still be able to end.
+        if let Some(label) = Label::of(entry) {
+            return label.subject == SubjectId::of_name(IMPORT_SUBJECT);
+        }
+        entry.header().kind() == ENTRY_KIND
+            && entry
+                .items()
+                .iter()
+                .all(|item| item.bytes().is_some_and(|bytes| is_removal(bytes)))
     }
 
     fn pins(&self, entry: &Entry) -> bool {

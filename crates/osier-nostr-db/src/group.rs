@@ -226,6 +226,11 @@ impl EventView {
         let mut viewer = Viewer::new(gate.clone());
         if let Some(groups) = gate.groups() {
             viewer.authenticate(groups.relay());
+        } else {
+            // Records are app data, which only their author may read.
+            for author in filter.authors().unwrap_or_default() {
+                viewer.authenticate(*author);
+            }
         }
         let page = Page {
             events_max: filter.limit().unwrap_or(u64::MAX),

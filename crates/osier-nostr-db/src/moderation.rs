@@ -21,7 +21,7 @@ use std::{
 
 use osier_core::{Entry, NodeId, Verified};
 use osier_nostr::{
-    EventId, PublicKey, Seconds,
+    Address, Effects, EventId, PublicKey, Seconds,
     moderation::{Action, Category, ENTRY_KIND, Lists, Record, Subject, Verb},
 };
 use osier_store::{LogItems, Lsn};
@@ -225,6 +225,16 @@ impl EventIndex {
 }
 
 impl EventView {
+    /// The newest version at an address, whoever may see it.
+    pub fn newest_at(&self, address: &Address) -> Result<Option<EventId>, EventDbError> {
+        Ok(self
+            .snapshot()
+            .tables
+            .newest(address)
+            .context(READING)?
+            .map(|version| version.id))
+    }
+
     /// The signer of an indexed event, whoever may see it.
     pub fn author_of(&self, id: &EventId) -> Result<Option<PublicKey>, EventDbError> {
         let row = self.snapshot().row(id).context(READING)?;

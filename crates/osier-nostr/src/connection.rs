@@ -113,14 +113,16 @@ impl Connection {
             authenticating: Vec::new(),
             requests: TokenBucket::default(),
         };
-        if connection.settings.challenges_at_once {
+        if connection.settings.challenge_delay() == Some(0) {
             connection.send_challenge(out);
         }
         connection
     }
 
     fn send_challenge(&mut self, out: &mut Vec<Output>) {
-        self.is_challenged = true;
+        if std::mem::replace(&mut self.is_challenged, true) {
+            return;
+        }
         let challenge = self.challenge.clone();
         send(&RelayMessage::Auth { challenge }, out);
     }
@@ -212,6 +214,7 @@ impl Connection {
                 generation,
                 outcome,
             } => self.neg_answered(now, generation, outcome, out),
+            Input::Silent => self.send_challenge(out),
             Input::AuthGraceEnded => {
                 self.end_auth_grace(now, out);
                 self.release_held(now, out);
@@ -249,6 +252,9 @@ impl Connection {
                 self.check_read().map_err(|reason| target.refuse(reason))?;
             }
         }
+        if self.settings.challenges_at_once && !self.is_challenged && self.seeks_gated(&message) {
+            self.send_challenge(out);
+        }
         match message {
             ClientMessage::Event(event) => self.verify(Purpose::Publish, event, out),
             ClientMessage::Auth(event) => self.verify(Purpose::Authenticate, event, out),
@@ -262,6 +268,16 @@ impl Connection {
             ClientMessage::NegClose { id } => self.neg_close(&id, out),
         }
         Ok(())
+    }
+
+    fn seeks_gated(&self, message: &ClientMessage) -> bool {
+        match message {
+            ClientMessage::Req { filters, .. } | ClientMessage::Count { filters, .. } => {
+                filters.iter().any(|filter| self.viewer.seeks_gated(filter))
+            }
+            ClientMessage::NegOpen { filter, .. } => self.viewer.seeks_gated(filter),
+            _ => false,
+        }
     }
 
     /// Sends a refusal and ends everything open under its id, because clients treat `CLOSED` and

@@ -78,7 +78,9 @@ pub use filter::{Filter, FilterInvalid, SearchQuery, SearchText, TagCondition};
 pub use json::{Malformed, SyntaxError};
 pub use key::{EventId, PublicKey, Signature};
 pub use kind::{Class, EventKind};
-pub use mapping::{ENTRY_KIND, ItemInvalid, Routes, bodies, read_ephemeral_item, read_item};
+pub use mapping::{
+    ENTRY_KIND, IMPORT_SUBJECT, ItemInvalid, Routes, bodies, read_ephemeral_item, read_item,
+};
 pub use message::{ClientMessage, CountAnswer, Refusal, RelayMessage, RelayMessageInvalid, Target};
 pub use osier_core::Rate;
 // Re-exported because the relay crate does not depend on `osier_core`.

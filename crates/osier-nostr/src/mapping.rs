@@ -17,6 +17,9 @@ use crate::{
 /// The kind of entries that hold events.
 pub const ENTRY_KIND: Kind = Kind::NOSTR;
 
+/// The subject of the values that record unfinished imports (`NOS-262`).
+pub const IMPORT_SUBJECT: &str = "osier nostr import";
+
 /// Why an item is not a valid event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ItemInvalid {

@@ -1,6 +1,7 @@
 //! Moderation records, and the rule that a subject's records add up to (`MOD-1`, `MOD-2`).
 
 mod lists;
+mod pasted;
 mod subject;
 
 use osier_core::Kind;
@@ -9,6 +10,7 @@ use strum::{Display, EnumString, FromRepr};
 
 pub use self::{
     lists::Lists,
+    pasted::Pasted,
     subject::{Category, Subject},
 };
 use crate::{Event, EventId, EventKind, PublicKey, UnverifiedEvent};

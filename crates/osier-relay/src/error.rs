@@ -19,6 +19,14 @@ pub enum RelayError {
         "the relay's own key and events cannot be banned or removed: they record its members and groups"
     )]
     OwnKey,
+    #[error(
+        "the relay has no event at that address; if it was removed, `osier moderate log` has its id"
+    )]
+    UnknownAddress,
+    #[error(transparent)]
+    Action(#[from] crate::moderation::ActionInvalid),
+    #[error(transparent)]
+    Lease(#[from] crate::LeaseRefused),
     #[error(transparent)]
     Index(#[from] osier_nostr_db::EventDbError),
     #[error(transparent)]

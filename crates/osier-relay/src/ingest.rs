@@ -13,9 +13,10 @@
 //! | `admission` | finds duplicates and hidden events, within a batch too |
 //! | `target` | chooses an event's topic |
 //! | `append` | the group commit |
+//! | `refusal` | tells clients and the operator why events are not stored |
 //! | `ephemeral`, `forward`, `gossip` | ephemeral events, on this node and between nodes |
 //! | `group` | messages and requests in NIP-29 groups |
-//! | `import`, `running_imports` | events from files and other relays; they withhold `finish` |
+//! | `import`, `import_records`, `running_imports` | events from files and other relays; they withhold `finish` |
 //! | `signer` | events that the relay signs itself |
 //! | `propagate`, `purge` | copies deletion requests to other topics, and erases hidden events |
 
@@ -27,8 +28,10 @@ mod forward;
 pub(crate) mod gossip;
 mod group;
 pub(crate) mod import;
+pub(crate) mod import_records;
 pub(crate) mod propagate;
 pub(crate) mod purge;
+pub(crate) mod refusal;
 pub(crate) mod running_imports;
 pub(crate) mod signer;
 pub(crate) mod target;

@@ -50,7 +50,7 @@ pub use mirror::{
     Answer, Counted, Direction, Extent, Mirror, MirrorError, TransferOptions, TransferReport, count,
 };
 pub use osier_nostr::{
-    Audience, EventKey, Filter, PublicKey, Quotas, Reason, Settings as NostrSettings,
+    Audience, EventKey, EventKind, Filter, PublicKey, Quotas, Reason, Settings as NostrSettings,
     limit as nostr_limit, moderation,
     nip::{
         nip11::Identity,
@@ -71,6 +71,7 @@ pub use self::{
     },
     ingest::{
         import::{EventSource, Imported, Importer, is_authentic},
+        import_records::ImportInput,
         running_imports::LeaseRefused,
         target::Target,
     },

@@ -198,11 +198,14 @@ const _: () = assert!(INGEST_BYTES_PER_CLIENT_MAX < INGEST_BYTES_WAITING_MAX);
 pub const IMPORT_REASONS_MAX: usize = 20;
 
 /// How long an announced import counts as running without a renewal. After it, the importer is
-/// taken for dead and `finish` returns.
+/// taken for dead, and its record in the topic stays.
 pub const IMPORT_LEASE: Duration = Duration::from_secs(10);
 
 /// Announced imports at one time. Each `REQ` looks at all of them. Beyond it, new ones are refused.
 pub const IMPORT_LEASES_MAX: usize = 256;
+
+/// The keys of import records in one topic, which a query may have to read. Beyond it, only the archives' records count.
+pub const IMPORT_RECORDS_MAX: usize = 1_024;
 
 /// Bytes of an announced import's name. A longer one is refused.
 pub const IMPORT_NAME_BYTES_MAX: usize = 64;

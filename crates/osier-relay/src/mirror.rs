@@ -65,7 +65,7 @@ pub enum Extent {
     Everything,
     /// All but those that it offers and does not serve, as strfry does with private messages.
     AllServed,
-    /// Events may be missing, and a retry will not help. In the reason, "it" is the relay.
+    /// Events may be missing. In the reason, "it" is the relay.
     Part(&'static str),
 }
 
@@ -91,6 +91,8 @@ pub struct TransferReport {
     pub taken: u64,
     /// Sent and refused by the relay.
     pub rejected: u64,
+    /// Those of them that the relay has, or has replaced or deleted.
+    pub needless: u64,
     /// Not sent, because only their author may publish them (NIP-70).
     pub protected: u64,
     /// The first reasons for refusals on either side.
@@ -196,11 +198,12 @@ impl<'a> Transfer<'a> {
     }
 
     async fn run(mut self) -> Result<TransferReport> {
-        if self.link.is_partial && self.options.direction != Direction::Push {
-            let why = "it says that its history is not complete, so it may lack events";
-            self.report.reason(&self.link.url, why);
+        let is_partial = self.link.is_partial && self.options.direction != Direction::Push;
+        let mut progress =
+            Progress::open(&self.mirror.index, self.target, self.options, self.now())?;
+        if is_partial {
+            progress.stop_saving();
         }
-        let progress = Progress::open(&self.mirror.index, self.target, self.options, self.now())?;
         loop {
             let compared = match self.compare().await {
                 // Some relays hang up on a message that they do not like.
@@ -224,9 +227,7 @@ impl<'a> Transfer<'a> {
                 if self.report.withheld > 0 {
                     self.report.extent = Extent::AllServed;
                 } else if self.options.direction != Direction::Push {
-                    if !self.link.is_partial {
-                        progress.cover_all()?;
-                    }
+                    progress.cover_all()?;
                     self.report.extent = Extent::Everything;
                 }
                 break;
@@ -237,6 +238,10 @@ impl<'a> Transfer<'a> {
                     Extent::Part("it offers too many events that this node refuses");
                 break;
             }
+        }
+        if is_partial {
+            self.report.extent =
+                Extent::Part("it says that its history is not complete, so it may lack events");
         }
         self.link.close().await;
         Ok(self.report)

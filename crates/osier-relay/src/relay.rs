@@ -69,6 +69,7 @@ impl Relay {
             clock,
             plugin,
             imports,
+            unfinished: _,
         } = attached;
         signer.configure(&settings);
         ephemeral.keep_for(settings.ephemeral_lifetime_s);
@@ -144,6 +145,10 @@ impl Relay {
         } else {
             Audience::Authenticated
         }
+    }
+
+    pub(crate) fn has_had_clients(&self) -> bool {
+        self.next_connection.load(Ordering::Relaxed) > 1
     }
 
     pub(crate) fn next_connection(&self) -> ConnectionId {

@@ -46,7 +46,7 @@ use crate::{
     error::RelayError,
     ingest::{
         Appender, EphemeralForwarder, GroupHost, ephemeral::Ephemeral, gossip::Inbound,
-        import::Importer, purge, running_imports::RunningImports, target::Target,
+        import::Importer, purge, refusal, running_imports::RunningImports, target::Target,
         warn_while_exposed,
     },
     iroh::IrohRelay,
@@ -58,9 +58,11 @@ use crate::{
     metric::Metrics,
     mirror::Mirror,
     query::{
+        doubts,
         export::Exporter,
         search,
         topics::{Completion, Feed, TopicWatcher},
+        unfinished::UnfinishedImports,
         withheld,
     },
     relay::{Relay, cores},
@@ -85,6 +87,7 @@ pub struct Attached {
     /// Shared by clients and mirrors.
     pub(crate) plugin: Arc<Plugin>,
     pub(crate) imports: Arc<RunningImports>,
+    pub(crate) unfinished: Arc<UnfinishedImports>,
 }
 
 /// A running relay. Dropping it closes all connections without waiting for them.
@@ -174,6 +177,7 @@ impl Bridge {
             index,
             clock: Clock::start(),
             imports: Arc::default(),
+            unfinished: Arc::new(UnfinishedImports::new(osier.clone())),
         })
     }
 }
@@ -213,13 +217,7 @@ impl Attached {
     }
 
     pub fn importer(&self) -> Importer {
-        Importer::new(
-            self.index.clone(),
-            self.clock,
-            self.settings.nostr.newest_s,
-            Arc::clone(&self.plugin),
-            Arc::clone(&self.imports),
-        )
+        Importer::new(self)
     }
 
     pub fn exporter(&self) -> Exporter {
@@ -264,10 +262,10 @@ impl Attached {
         let hub = Arc::new(Hub::new(cores()));
         let feed = start_feed(&index, &hub, clock)?;
         let ephemeral = Arc::new(Ephemeral::new(index.clone(), Arc::clone(&hub), clock));
-        let served = settings.topics.clone();
+
         let (inbound, group_messages) = Inbound::new(Arc::clone(&ephemeral));
-        let gate = settings.nostr.gate.clone();
-        let watcher = TopicWatcher::start(self.osier.clone(), served, feed, inbound, gate).await?;
+
+        let watcher = TopicWatcher::start(&self, feed, inbound).await?;
         let (retarget, target) = watch::channel(target);
         let completion = watcher.completion();
         let indexer = self.start_search()?;
@@ -298,6 +296,7 @@ impl Attached {
             ephemeral,
         };
         let appender = Appender {
+            refused: watch::Sender::default(),
             waiting: Arc::clone(&relay.ingest.to_append),
             index,
             target: relay.target.clone(),
@@ -319,6 +318,11 @@ impl Attached {
             iroh,
             completion: watcher.completion(),
         });
+        tasks.spawn(doubts::warn(Arc::clone(&relay), watcher.completion()));
+        tasks.spawn(refusal::report(
+            relay.osier.clone(),
+            appender.refused.subscribe(),
+        ));
         tasks.spawn(withheld::warn(Arc::clone(&relay), watcher.completion()));
         match frontend.groups.clone() {
             Some(host) => tasks.spawn(host.run(group_messages)),

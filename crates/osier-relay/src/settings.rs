@@ -112,8 +112,8 @@ impl Settings {
             },
             identity: Identity {
                 name: "Osier".to_owned(),
-                description: "A relay whose `finish` means that the whole swarm's history of its \
-                              topics has been sent."
+                description: "A relay whose `finish` means that it knows of nothing missing. An event that another of its archives \
+                              has just accepted can take up to 20 seconds to count."
                     .to_owned(),
                 ..Identity::default()
             },

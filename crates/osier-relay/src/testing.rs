@@ -56,6 +56,7 @@ impl Fixture {
             watch::channel(0).1,
             0,
             osier_nostr::nip::nip17::Gate::default(),
+            Arc::clone(&attached.unfinished),
         ));
         let hub = Arc::new(Hub::new(1));
         let ephemeral = Arc::new(Ephemeral::new(index.clone(), Arc::clone(&hub), clock));

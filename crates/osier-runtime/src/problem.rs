@@ -70,6 +70,11 @@ impl Health {
         self.report(text.to_string(), false);
     }
 
+    /// Like [`Health::warn`], without a line in the log, for what can be part of ordinary work.
+    pub fn note(&self, text: impl Display) {
+        self.list(text.to_string(), false);
+    }
+
     /// Reports that the job works.
     pub fn succeed(&self) {
         if let Some(Problem { part, topic, .. }) = self.problems.0.lock().remove(&self.key) {
@@ -87,11 +92,22 @@ impl Health {
 
     fn report(&self, text: String, may_be_serious: bool) {
         let (part, topic, _) = self.key;
-        let mut problems = self.problems.0.lock();
-        let before = problems.get(&self.key);
-        if before.is_none_or(|before| before.text != text) {
+        if self
+            .problems
+            .0
+            .lock()
+            .get(&self.key)
+            .is_none_or(|before| before.text != text)
+        {
             tracing::warn!(part, ?topic, "{text}");
         }
+        self.list(text, may_be_serious);
+    }
+
+    fn list(&self, text: String, may_be_serious: bool) {
+        let (part, topic, _) = self.key;
+        let mut problems = self.problems.0.lock();
+        let before = problems.get(&self.key);
         let problem = Problem {
             part,
             topic,

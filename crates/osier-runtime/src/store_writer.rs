@@ -36,7 +36,11 @@ impl CommitWriter for StoreWriter {
     fn write(&mut self, commits: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError> {
         let transaction = Transaction::new(commits);
         if let Some(sizes) = &mut self.sizes {
-            sizes.admit(&self.store, commits, transaction.batch().has_only_records())?;
+            sizes.admit(
+                &self.store,
+                commits,
+                self.store.urgency(transaction.batch()),
+            )?;
         }
         let reports = self.committer.write(&transaction, self.now_ms())?;
         for report in reports.iter().flatten() {

@@ -50,6 +50,7 @@ pub use acl::quarantine::{
     QUARANTINE_BYTES_MAX, QUARANTINE_BYTES_PER_AUTHOR_MAX, QUARANTINE_MAX,
     QUARANTINE_PER_AUTHOR_MAX,
 };
+pub use commit::batch::Urgency;
 pub use error::{StoreError, StoreFault};
 pub use file::sole::SoleFile;
 pub use offload::step::OffloadStep;

@@ -20,7 +20,7 @@ use redb::{
 
 use crate::{
     commit,
-    commit::batch::{Batch, Committed},
+    commit::batch::{Batch, Committed, Urgency},
     error::{Cause, Result, StoreError, StoreFault},
     file::{disk_space, format, open::StoreOptions},
     index::{order::cache::IndexCache, projection::Projection},
@@ -227,12 +227,29 @@ impl Store {
         run().map_err(|cause| self.error("commit entries to", cause))
     }
 
+    pub fn urgency(&self, batch: &Batch) -> Urgency {
+        batch.urgency(&|entry| {
+            self.projections()
+                .iter()
+                .any(|projection| projection.cleans_up(entry))
+        })
+    }
+
+    /// Whether the disk has room for messages.
+    pub fn has_room(&self) -> bool {
+        disk_space::check(&self.inner.path, self.inner.options.leaves_free).is_ok()
+    }
+
     pub(crate) fn check_disk_space(&self, batch: &Batch) -> Result<(), StoreFault> {
-        let mut least = self.inner.options.leaves_free;
-        if batch.has_only_records() {
-            least /= disk_space::RESERVE_SHARE;
+        if self.has_room() {
+            return Ok(());
         }
-        disk_space::check(&self.inner.path, least)
+        let share = match self.urgency(batch) {
+            Urgency::Message => 1,
+            Urgency::Removal => disk_space::RESERVE_SHARE / 2,
+            Urgency::Record => disk_space::RESERVE_SHARE,
+        };
+        disk_space::check(&self.inner.path, self.inner.options.leaves_free / share)
     }
 
     /// The bytes that a topic's entries take here, without indexes. Reads them all.

@@ -8,7 +8,7 @@ use osier_core::{
     Writing, limit::TICKET_ADDRESSES_MAX,
 };
 use osier_policy::{Rank, Rule, Standing, TrustList, TrustSource};
-use osier_runtime::{EphemeralStream, EventStream, Node, keep_rule, trust_entry};
+use osier_runtime::{EphemeralStream, EventStream, Health, Node, keep_rule, trust_entry};
 use osier_session::{Demand, Lsn, View};
 use osier_status::{CompletionDetail, PassedOn, TopicState};
 use osier_store::TopicRecord;
@@ -307,6 +307,12 @@ impl Topic {
     ) -> Result<Vec<EntryHash>> {
         let node = self.inner.node().await?;
         Ok(node.publish(self.id, kind, entries).await?)
+    }
+
+    /// Like [`Osier::health`](crate::Osier::health), for a job that concerns only this topic.
+    #[doc(hidden)]
+    pub fn health(&self, part: &'static str, job: &str) -> Health {
+        self.inner.problems.health(part, Some(self.id), job)
     }
 
     /// Gossips an ephemeral item of at most 3,840 bytes, such as a typing indicator. It is not

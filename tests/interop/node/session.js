@@ -54,7 +54,7 @@ export class User {
   }
 
   // The same user in NDK, which authenticates as soon as it gets a challenge.
-  async ndk(t, osier) {
+  async ndk(t, osier, { authenticates = true } = {}) {
     const library = await import('@nostr-dev-kit/ndk')
     const ndk = new library.default({
       explicitRelayUrls: [osier.url],
@@ -62,7 +62,7 @@ export class User {
       enableOutboxModel: false,
       autoConnectUserRelays: false,
     })
-    ndk.relayAuthDefaultPolicy = library.NDKRelayAuthPolicies.signIn({ ndk })
+    if (authenticates) ndk.relayAuthDefaultPolicy = library.NDKRelayAuthPolicies.signIn({ ndk })
     t.after(() => ndk.pool.relays.forEach((relay) => relay.disconnect()))
     await ndk.connect(5_000)
     return ndk

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { User, contents, start } from './session.js'
 
 const net = await import('@welshman/net')
@@ -40,11 +41,25 @@ test('Flotilla loads a space with eleven sessions at once', async (t) => {
   assert.deepEqual(contents(events).sort(), ['1', '2', '3', '4', '5'])
 })
 
-test('an anonymous query ends at once where the challenge waits', async (t) => {
-  const osier = await start(t, { auth_at_once: false })
-  await chat(new User(t), osier)
-  const options = { relay: `${osier.url}/`, filters: [{ kinds: [9] }], autoClose: true }
-  assert.equal((await soon(net.requestOne({ ...options, context: context(t) }))).length, 5)
+test('anonymous queries end at once with the default settings', async (t) => {
+  const osier = await start(t)
+  const [user, own] = [new User(t), context(t)]
+  await chat(user, osier)
+  for (const filter of [{ kinds: [9] }, { authors: [user.pubkey] }]) {
+    const options = { relay: `${osier.url}/`, filters: [filter], autoClose: true, context: own }
+    assert.equal((await soon(net.requestOne(options))).length, 5)
+    await sleep(1_000)
+  }
+})
+
+test('a user who waits for the challenge gets it with the default settings', async (t) => {
+  const osier = await start(t)
+  const [user, own] = [new User(t), context(t)]
+  await user.publish(osier, { kind: 4, tags: [['p', user.pubkey]], content: 'private' })
+  const relay = `${osier.url}/`
+  await soon(own.pool.get(relay).auth.attemptAuth(async (template) => user.sign(template)))
+  const options = { relay, filters: [{}], autoClose: true, context: own }
+  assert.deepEqual(contents(await soon(net.requestOne(options))), ['private'])
 })
 
 test('an outsider gets nothing of a private room', async (t) => {

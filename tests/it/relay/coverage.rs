@@ -164,7 +164,7 @@ fn a_truncated_second_stays_uncovered() {
     for _ in 0..2 {
         relay.asked();
         let (_, said) = fails(&here.data(), &["nostr", "pull", &relay.url()]);
-        assert!(said.contains("not everything"), "{said}");
+        assert!(said.contains("is not complete"), "{said}");
         let asked = relay.asked();
         assert!(
             asked.iter().any(|filter| filter["until"] == start),

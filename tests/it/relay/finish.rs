@@ -1,5 +1,7 @@
 //! The relay withholds `finish` whenever it knows that it cannot show all matches (`NOS-61`).
 
+mod several;
+
 use std::{
     fs,
     io::Write,
@@ -82,6 +84,28 @@ fn until_finish(node: &Node) -> Stored {
     until_answer(|| ask_at(node, &notes()), is_finished)
 }
 
+/// The arguments of the command that the status recommends.
+fn until_advised(node: &Node, command: &str) -> String {
+    poll(
+        Instant::now() + PATIENCE,
+        Duration::from_millis(200),
+        || {
+            let status = node.ok(&["status"]);
+            let mut quoted = status
+                .split('`')
+                .filter_map(|part| part.strip_prefix("osier "));
+            quoted
+                .find(|words| words.starts_with(command))
+                .map(str::to_owned)
+                .ok_or(status.clone())
+        },
+    )
+}
+
+fn follow_advice(node: &Node, command: &str) {
+    node.ok(&until_advised(node, command).split(' ').collect::<Vec<_>>());
+}
+
 fn until_no_finish(node: &Node) {
     until_answer(|| ask_at(node, &notes()), |answer| !is_finished(answer));
 }
@@ -112,14 +136,18 @@ fn finish_is_withheld_during_an_import() {
 
 /// NOS-61, situation 9.
 #[test]
-fn finish_returns_after_an_importer_is_killed() {
+fn finish_returns_after_a_killed_import_is_given_up() {
     let node = Node::start();
     until_finish(&node);
     let import = Background::start(&node, &["import", "lobby", "-"]);
     until_no_finish(&node);
+    until_advised(&node, "import");
     drop(import);
+    let node = Node::start_in(node.kill());
+    until_advised(&node, "import");
+    assert!(!is_finished(&ask_at(&node, &notes())));
+    follow_advice(&node, "import");
     until_finish(&node);
-    assert!(node.log().contains("an import was interrupted"));
 }
 
 /// NOS-61, situation 9: copying from another relay is an import too, and ends with its command.
@@ -358,4 +386,25 @@ fn finish_waits_for_text_that_a_member_left_out() {
     assert_eq!(live, [&json!(stripped.id().to_string())]);
     // The member keeps hiding it, although it can get the text again.
     assert_eq!(until_finish(&member).ids, ids([&intact]));
+}
+
+/// NOS-262.
+#[test]
+fn the_status_of_a_stopped_node_shows_its_killed_import() {
+    let folder = Node::start().stop();
+    let mut command = osier(&folder.path());
+    command.args(["import", "lobby", "-"]).stdin(Stdio::piped());
+    let mut import = Background(command.spawn().unwrap());
+    // More than the pipe holds, so the command has begun to read.
+    import
+        .0
+        .stdin
+        .as_mut()
+        .unwrap()
+        .write_all(&vec![b'\n'; 2_000_000])
+        .unwrap();
+    drop(import);
+    assert!(ok(&folder.path(), &["status"]).contains("--give-up"));
+    let of_topic = crate::support::run(&folder.path(), &["status", "lobby"]).stderr;
+    assert!(String::from_utf8_lossy(&of_topic).contains("--give-up"));
 }

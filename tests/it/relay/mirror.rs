@@ -355,7 +355,7 @@ fn case_ct_09_hints_of_any_shape_are_read() {
         if hints == json!(["x", "more"]) {
             // It says that there is more, and gives none.
             let (_, said) = fails(&here.data(), &pull);
-            assert!(said.contains("not everything"), "{said}");
+            assert!(said.contains("is not complete"), "{said}");
         } else {
             let pulled = json_of(&here.data(), &pull);
             assert_eq!(pulled["stored"], 1, "{hints}: {pulled}");

@@ -5,6 +5,7 @@ use std::{fs, ops::Range, time::Instant};
 use osier_nostr::{Event, testing};
 use serde_json::{Value, json};
 
+use super::outcomes::incomplete_transfer;
 use crate::support::{
     PATIENCE,
     client::Client,
@@ -110,7 +111,7 @@ fn an_event_that_costs_the_connection_is_named_and_skipped() {
         [140_000, 150_000, 70_000, 40_000].map(|bytes| testing::note(2, 20, &"x".repeat(bytes)));
     let node = node_with(&[&notes(1, 0..40)[..], &large].concat());
     let relay = Strfry::start([]);
-    let report = json_of(&node.data(), &["nostr", "push", &relay.url]);
+    let report = incomplete_transfer(&node, "push", &relay.url);
     assert_eq!(
         (&report["taken"], &report["rejected"]),
         (&json!(41), &json!(3)),

@@ -10,6 +10,7 @@ use osier_nostr::{Event, testing};
 use serde_json::{Value, json};
 use tokio_tungstenite::tungstenite::Message;
 
+use super::outcomes::incomplete_transfer;
 use crate::{
     relay::mirror::{fake, say},
     support::{
@@ -360,15 +361,20 @@ fn a_pull_says_if_the_other_node_lacks_history() {
     let owner = Node::start();
     let ticket = owner.ticket("lobby");
     let puller = Node::start();
-    let remarks = |from: &Node| {
-        let url = format!("ws://{}", from.relay());
-        nostr(&puller.data(), &["pull", &url])["reasons"].to_string()
-    };
+    let url = |of: &Node| format!("ws://{}", of.relay());
     owner.until_status("lobby", support::node::is_complete);
-    assert_eq!(remarks(&owner), "[]");
+    assert_eq!(
+        nostr(&puller.data(), &["pull", &url(&owner)])["complete"],
+        true
+    );
     owner.stop();
     let never_synced = Node::joined(&Program::present(), &ticket, "peer");
-    assert!(remarks(&never_synced).contains("history is not complete"));
+    let report = incomplete_transfer(&puller, "pull", &url(&never_synced));
+    assert!(
+        report["incomplete_because"]
+            .to_string()
+            .contains("history is not complete")
+    );
     let count = Client::connect(&never_synced).count(&[json!({ "kinds": [1] })]);
     assert_eq!(count["approximate"], true);
 }

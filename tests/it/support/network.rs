@@ -3,8 +3,10 @@
 
 use std::{
     io::{BufRead, BufReader},
-    net::Ipv4Addr,
+    net::{Ipv4Addr, SocketAddr, TcpListener},
+    os::fd::OwnedFd,
     process::{Child, Command, Stdio},
+    thread,
 };
 
 use super::program::Program;
@@ -75,6 +77,28 @@ impl Network {
         self.nft(&format!(
             "add rule inet cuts output ip saddr {from} quota over {kib} kbytes drop"
         ));
+    }
+
+    /// An address outside this network that leads to `inside`, for one connection.
+    pub(crate) fn tunnel(&self, inside: SocketAddr) -> SocketAddr {
+        let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
+        let outside = listener.local_addr().expect("it is bound");
+        let enter = self.enter();
+        let script = format!(
+            "exec 3<>/dev/tcp/{}/{}; cat <&3 & cat >&3; kill $!",
+            inside.ip(),
+            inside.port()
+        );
+        thread::spawn(move || {
+            let socket = OwnedFd::from(listener.accept()?.0);
+            Command::new(&enter[0])
+                .args(&enter[1..])
+                .args(["bash", "-c", &script])
+                .stdin(socket.try_clone()?)
+                .stdout(socket)
+                .status()
+        });
+        outside
     }
 
     /// Lets everything through again.

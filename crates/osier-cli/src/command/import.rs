@@ -43,60 +43,136 @@ use crate::{
 const BATCH_BYTES: usize = 512 * 1024;
 
 pub(crate) fn run(context: &Context, args: &ImportArgs) -> Result {
-    let out = context.out;
-    let (input, size) = open(&args.file)?;
-    // Before the first read, which can wait long for a pipe. Plain text is never served.
-    let announce = || {
-        if args.plain {
-            return Ok(None);
-        }
-        Lease::take(context, &args.topic)
+    let Some(path) = &args.file else {
+        return lease::give_up(
+            context,
+            &args.topic,
+            args.give_up.as_deref().unwrap_or_default(),
+        );
     };
-    let early_lease = announce()?;
+    let out = context.out;
+    let (input, size) = open(path)?;
+    let mut lease = Lease::new(context, &args.topic, size)?;
+    // Plain text is never served.
+    let may_take_long = !args.plain && size.is_none_or(|size| size >= BATCH_BYTES as u64);
+    // Before the first read, which can wait long for a pipe.
+    let running = context.connect_running().ok().filter(|_| may_take_long);
+    if let Some(node) = &running {
+        lease.announce(node)?;
+    }
     let bar = match size {
         Some(size) => progress::bytes(out, "import", size),
         None => progress::spinner(out, "import"),
     };
     let unreadable =
-        |error| Failure::other(format!("cannot read {}", args.file.display())).because(error);
-    let input = decode::decode(bar.wrap_read(input)).map_err(unreadable)?;
-    let mut records = Scanner::new(input, !args.plain);
+        |error| Failure::other(format!("cannot read {}", path.display())).because(error);
+    let records = match decode::decode(bar.wrap_read(input)) {
+        Ok(input) => Scanner::new(input, !args.plain).map(|record| record.map_err(unreadable)),
+        Err(error) => {
+            if let Some(node) = &running {
+                lease.fail(node);
+            }
+            return Err(unreadable(error));
+        }
+    };
     let node = connect(context, &args.topic)?;
     let topic = node.topic(&args.topic)?;
-    // The node may have started meanwhile.
-    let _lease = match early_lease {
-        None if node.is_running() => announce()?,
-        lease => lease,
-    };
-
-    let mut report = Report::new(out, bar, args);
-    let mut events = EventWriter::new(&node, &topic);
-    let mut text = (args.plain || args.keep_text).then(|| {
+    if may_take_long && running.is_none() {
+        lease.announce(&node)?;
+    }
+    let report = Report::new(out, bar, args);
+    let text = (args.plain || args.keep_text).then(|| {
         let dir = &context.config.data_dir;
-        let file = size.map(|size| ProgressFile::new(dir, topic.id.as_str(), &args.file, size));
+        let file = size.map(|size| ProgressFile::new(dir, topic.id.as_str(), path, size));
         TextWriter::new(&node, &topic, file, args.restart, &report)
     });
-    let read = loop {
-        let Record { line, content } = match records.next() {
-            Some(Ok(record)) => record,
-            Some(Err(error)) => break Err(unreadable(error)),
-            None => break Ok(()),
-        };
-        match (content, &mut text) {
-            (Content::Event(json), _) => events.push(line, &json, &mut report)?,
-            (Content::Text(bytes), Some(text)) => text.push(line, bytes, &mut report)?,
-            (Content::Text(bytes), None) => report.leave_out(line, &bytes),
-            (Content::Invalid(why), _) => report.refuse(line, &why),
-        }
+    let mut import = Import {
+        node: &node,
+        lease,
+        events: EventWriter::new(&node, &topic),
+        text,
+        report,
     };
-    events.flush(&mut report)?;
-    if let Some(text) = &mut text {
-        text.flush(&mut report)?;
-        if read.is_ok() {
-            text.remove_saved_progress()?;
-        }
+    let stored = import.store(records);
+    match &stored {
+        Ok(()) => import.lease.end(&node)?,
+        Err(_) => import.lease.fail(&node),
     }
-    report.finish(read)
+    import.report.finish(stored)
+}
+
+struct Import<'a> {
+    node: &'a Client,
+    lease: Lease<'a>,
+    events: EventWriter<'a>,
+    text: Option<TextWriter<'a>>,
+    report: Report,
+}
+
+impl Import<'_> {
+    /// Stores what comes before a damaged end, and then fails.
+    fn store(&mut self, records: impl Iterator<Item = Result<Record>>) -> Result {
+        let mut read = Ok(());
+        for record in records {
+            match record {
+                Ok(Record {
+                    line,
+                    content: Content::CutOff,
+                }) => {
+                    let what = format!("the input ends within the event of line {line}");
+                    read = Err(Failure::other(what)
+                        .hint("It was cut off; get the whole of it, and import that"));
+                }
+                Ok(record) => self.push(record)?,
+                Err(failure) => {
+                    read = Err(failure);
+                    break;
+                }
+            }
+        }
+        self.events.flush(&mut self.report)?;
+        if let Some(text) = &mut self.text {
+            text.flush(&mut self.report)?;
+            if read.is_ok() {
+                text.remove_saved_progress()?;
+            }
+        }
+        read
+    }
+
+    fn push(&mut self, Record { line, content }: Record) -> Result {
+        let report = &mut self.report;
+        match (content, &mut self.text) {
+            (Content::Event(json), _) => {
+                self.lease.note_event(self.node, &json)?;
+                self.events.push(line, &json, report)?;
+            }
+            // Text is permanent, and a guess could be wrong.
+            (Content::Text(bytes), Some(_)) if is_legacy_text(&bytes) => {
+                return Err(not_utf8(line));
+            }
+            (Content::Text(bytes) | Content::Item(bytes), Some(text)) => {
+                text.push(line, bytes, report)?;
+            }
+            (Content::Text(bytes) | Content::Item(bytes), None) => report.leave_out(line, &bytes),
+            (Content::Invalid(why), _) => report.refuse(line, &why),
+            (Content::CutOff, _) => {}
+        }
+        Ok(())
+    }
+}
+
+/// Binary items, which `osier export` prints as they are, mostly have control bytes.
+fn is_legacy_text(line: &[u8]) -> bool {
+    str::from_utf8(line).is_err()
+        && line
+            .iter()
+            .all(|byte| *byte == b'\t' || !byte.is_ascii_control())
+}
+
+fn not_utf8(line: u64) -> Failure {
+    Failure::usage(format!("line {line} is not UTF-8, but perhaps Windows-1252"))
+        .hint("Convert the lines that are not imported, as with `iconv -f WINDOWS-1252 -t UTF-8`. For binary items, use `osier export --json`")
 }
 
 /// The input, and its size if it is a regular file. Only such a file can be resumed.

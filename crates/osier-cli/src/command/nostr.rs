@@ -50,10 +50,13 @@ fn transfer(context: &Context, args: &MirrorArgs, direction: MirrorDirection) ->
     }
     context.out.print(&report, summary(&report, direction))?;
     if let Some(why) = report.incomplete_because {
-        let what = format!("not everything of {} could be read", args.url);
-        return Err(Failure::new(Exit::Incomplete, what)
-            .because(why)
-            .hint("Narrow the filter by authors or kinds, or ask for a relay with NIP-77"));
+        let what = format!("the transfer with {} is not complete", args.url);
+        let hint = if report.paged_because.is_some() && report.rejected == 0 {
+            "Narrow the filter by authors or kinds, or ask for a relay with NIP-77"
+        } else {
+            "What was transferred stays; run it again once the cause has ended"
+        };
+        return Err(Failure::new(Exit::Incomplete, what).because(why).hint(hint));
     }
     Ok(())
 }

@@ -19,7 +19,14 @@ pub(crate) fn run(context: &Context, topic: Option<&str>) -> Result {
     let node = context.connect()?;
     let out = context.out;
     if let Some(topic) = topic {
-        return show_topic(out, &node.topic(topic)?);
+        let topic = node.topic(topic)?;
+        show_topic(out, &topic)?;
+        for found in node.info()?.problems {
+            if found.part == "relay" && found.topic.is_none_or(|id| id == topic.id) && !out.json {
+                out.note(one_line(&found.text));
+            }
+        }
+        return Ok(());
     }
     let info = node.info()?;
     let topics = node.topics()?.topics;

@@ -8,7 +8,8 @@ use std::{
 
 use osier::TopicId;
 use osier_relay::{
-    Audience, EventKey, Filter, HllRule, Network, Origin, Proxies, PublicKey, RelayUrl,
+    Audience, EventKey, EventKind, Filter, Gate, HllRule, Network, Origin, Proxies, PublicKey,
+    RelayUrl,
 };
 use serde::{Deserialize, Deserializer, Serialize, de::Error};
 
@@ -42,6 +43,8 @@ pub struct RelayConfig {
     pub eose_hints: bool,
     pub finish_needs_sync: bool,
     pub gate_messages: bool,
+    #[serde(deserialize_with = "gated_kinds")]
+    pub gated_kinds: BTreeSet<EventKind>,
     pub drop_hidden: bool,
     pub count: bool,
     #[serde(with = "HllRuleName")]
@@ -87,6 +90,7 @@ pub struct RelayConfig {
     pub invite_uses_max: NonZeroUsize,
     pub inbox: bool,
     pub auth_at_once: bool,
+    pub auth_delay_ms: u64,
     pub auth_grace_ms: u64,
     pub key_file: PathBuf,
     pub plugin: String,
@@ -173,6 +177,31 @@ fn pubkeys<'de, D: Deserializer<'de>>(input: D) -> Result<BTreeSet<PublicKey>, D
         .iter()
         .map(|text| PublicKey::parse(text).ok_or_else(|| Error::custom(NOT_A_KEY)))
         .collect()
+}
+
+/// A comma-separated list in the environment has texts.
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "expected kinds from 0 to 65535")]
+enum KindText {
+    Number(u16),
+    Text(String),
+}
+
+fn gated_kinds<'de, D: Deserializer<'de>>(input: D) -> Result<BTreeSet<EventKind>, D::Error> {
+    let mut kinds = BTreeSet::new();
+    for listed in Vec::<KindText>::deserialize(input)? {
+        let number = match listed {
+            KindText::Number(number) => number,
+            KindText::Text(text) => text.parse().map_err(Error::custom)?,
+        };
+        if !Gate::may_cover(EventKind::new(number)) {
+            return Err(Error::custom(format!(
+                "kind {number} cannot be gated, because deletion, moderation, members or groups depend on it"
+            )));
+        }
+        kinds.insert(EventKind::new(number));
+    }
+    Ok(kinds)
 }
 
 fn filter<'de, D: Deserializer<'de>>(input: D) -> Result<Filter, D::Error> {

@@ -12,6 +12,7 @@ const NEEDS_RESTART: &[&str] = &[
     "self",
     "key_file",
     "gate_messages",
+    "gated_kinds",
     "drop_hidden",
     "hll_rule",
     "newest_s",

@@ -64,6 +64,13 @@ impl Metrics {
     }
 }
 
+fn archives_away(topic: &Topic) -> u64 {
+    let absent = topic.providers.iter().filter(|provider| {
+        provider.trusted && provider.role == osier_api::Role::Archive && !provider.connected
+    });
+    absent.count() as u64
+}
+
 fn register_topics(registry: &mut Registry, topics: &[Topic]) {
     let mut gauge = |name: &str, help: &str| {
         let family = Family::<Labels, Count>::default();
@@ -75,6 +82,7 @@ fn register_topics(registry: &mut Registry, topics: &[Topic]) {
     let holes = gauge("holes", "Entries referenced but not held");
     let synced = gauge("synced", "1 while synced to some extent");
     let complete = gauge("complete", "1 while synced to the beginning");
+    let away = gauge("archives_away", "Trusted archives that are out of reach");
     let behind = gauge("behind_entries", "Entries known to be missing");
     let providers = gauge("providers", "Trusted and connected providers");
     for topic in topics {
@@ -88,6 +96,7 @@ fn register_topics(registry: &mut Registry, topics: &[Topic]) {
             (&holes, topic.holes),
             (&synced, topic.synced.is_some().into()),
             (&complete, topic.status.complete.into()),
+            (&away, archives_away(topic)),
             (&behind, topic.behind.map_or(0, |behind| behind.lag_entries)),
         ] {
             family.get_or_create(&labels).set(value);

@@ -151,6 +151,10 @@ pub(crate) fn api_report(report: TransferReport) -> MirrorReport {
         complete: report.extent == Extent::Everything,
         incomplete_because: match report.extent {
             Extent::Part(why) => Some(why.to_owned()),
+            _ if report.rejected > report.needless => Some(format!(
+                "it has refused {} of the events",
+                report.rejected - report.needless
+            )),
             Extent::Nothing | Extent::Everything | Extent::AllServed => None,
         },
         resumed: report.resumed,

@@ -67,7 +67,7 @@ fn protocol(relay: &RelayConfig) -> NostrSettings {
     let quota = |per_minute| (per_minute > 0).then_some(per_minute);
     NostrSettings {
         gate: if relay.gate_messages {
-            Gate::default()
+            Gate::of(relay.gated_kinds.clone())
         } else {
             Gate::open()
         },
@@ -78,6 +78,7 @@ fn protocol(relay: &RelayConfig) -> NostrSettings {
         invite: relay.invite,
         inbox: relay.inbox,
         challenges_at_once: relay.auth_at_once,
+        challenge_delay_ms: relay.auth_delay_ms,
         auth_grace_ms: relay.auth_grace_ms,
         finish_needs_sync: relay.finish_needs_sync,
         hll_rule: relay.hll_rule,

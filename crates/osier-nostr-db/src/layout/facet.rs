@@ -1,6 +1,6 @@
 //! The facets under which an event is indexed (`NOS-246`).
 
-use osier_nostr::{Event, Letter, PublicKey, Tag};
+use osier_nostr::{Event, Letter, PublicKey, Tag, nip::nip17};
 
 use crate::{
     group,
@@ -27,14 +27,12 @@ pub(crate) fn of(settings: &Settings, event: &Event) -> Vec<(Facet, FacetRow)> {
         register: 0,
         rank: 0,
     };
-    let mut facets = if settings.gate.covers(event.kind()) {
-        let named = event.values("p").filter_map(PublicKey::from_hex);
-        let involved = std::iter::once(event.pubkey()).chain(named);
-        involved
+    let mut facets = if settings.gate.files_under_group(event) {
+        group::facets(event).map(|facet| (facet, plain)).collect()
+    } else if settings.gate.covers(event.kind()) {
+        nip17::involved(event)
             .map(|pubkey| (key::involved(&pubkey), plain))
             .collect()
-    } else if settings.gate.is_group_event(event) {
-        group::facets(event).map(|facet| (facet, plain)).collect()
     } else {
         let mut facets = vec![
             (key::author(&event.pubkey()), plain),

@@ -8,12 +8,7 @@ use osier_store::{Lsn, TopicNo};
 use redb::WriteTransaction;
 
 use super::{OffloadTables, OffloadedCopy, fingerprints};
-use crate::{
-    db,
-    layout::{facet, key},
-    settings::Settings,
-    write::apply::EventWriter,
-};
+use crate::{db, layout::key, settings::Settings, write::apply::EventWriter};
 
 /// NIP-43's membership records, which the relay reads when it starts.
 const MEMBERSHIP_KINDS: [u16; 3] = [8_000, 8_001, 13_534];
@@ -30,7 +25,7 @@ pub(crate) fn pins(settings: &Settings, entry: &Entry) -> bool {
 }
 
 fn is_pinned(settings: &Settings, event: &Event) -> bool {
-    let is_in_group = facet::is_gated(settings, event) && !settings.gate.covers(event.kind());
+    let is_in_group = settings.gate.files_under_group(event);
     let fits_key = u32::try_from(event.created_at().get()).is_ok();
     is_in_group || !fits_key || MEMBERSHIP_KINDS.contains(&event.kind().get())
 }

@@ -69,6 +69,8 @@ pub enum Input<'a> {
     },
     /// The answer to [`super::Output::StartAuthGrace`].
     AuthGraceEnded,
+    /// The client has sent nothing within [`super::Settings::challenge_delay`].
+    Silent,
     /// The narrowest audience of the client's keys. Due after each `AUTH`, and when settings or
     /// lists of keys change.
     Audience(Audience),

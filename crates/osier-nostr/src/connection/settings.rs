@@ -30,6 +30,8 @@ pub struct Settings {
     pub inbox: bool,
     /// Whether the `AUTH` challenge is sent as a connection opens, or when a request needs it.
     pub challenges_at_once: bool,
+    /// See [`Settings::challenge_delay`].
+    pub challenge_delay_ms: u64,
     /// See [`limit::AUTH_GRACE_MS`].
     pub auth_grace_ms: u64,
     /// Whether a plugin decides on events.
@@ -118,6 +120,17 @@ impl Settings {
         self
     }
 
+    /// For how many milliseconds a new client must be silent to get the challenge unasked, if ever (`NOS-220`). Some clients wait
+    /// for one, and others stop working once they have one that they cannot answer.
+    pub fn challenge_delay(&self) -> Option<u64> {
+        let serves_anonymous = self.is_open() && !self.groups && !self.has_plugin;
+        self.challenges_at_once.then_some(if serves_anonymous {
+            self.challenge_delay_ms
+        } else {
+            0
+        })
+    }
+
     /// Whether NIP-43 is on.
     pub fn has_members(&self) -> bool {
         self.read == Audience::Members || self.write == Audience::Members
@@ -158,6 +171,7 @@ impl Default for Settings {
             invite: Audience::Listed,
             inbox: false,
             challenges_at_once: true,
+            challenge_delay_ms: 0,
             auth_grace_ms: limit::AUTH_GRACE_MS,
             has_plugin: false,
             has_admins: false,

@@ -37,7 +37,7 @@ impl Subject {
         let (subject, expected) = match category {
             Category::Event => (
                 identifier(text, "note", "nevent").map(|id| Self::Event(EventId::from_bytes(id))),
-                "an event id (64 hex digits, note1 or nevent1)",
+                "an event id (64 hex digits, note1, nevent1 or naddr1)",
             ),
             Category::Key => (
                 identifier(text, "npub", "nprofile").map(|id| Self::Key(PublicKey::from_bytes(id))),
@@ -103,11 +103,17 @@ fn identifier(text: &str, bare: &str, tlv: &str) -> Option<[u8; 32]> {
     if prefix.as_str() == bare {
         return data.try_into().ok();
     }
-    let mut rest = (prefix.as_str() == tlv).then_some(data.as_slice())?;
+    tlv_field(&data, 0)
+        .filter(|_| prefix.as_str() == tlv)?
+        .try_into()
+        .ok()
+}
+
+pub(super) fn tlv_field(mut rest: &[u8], wanted: u8) -> Option<&[u8]> {
     while let [field, length, tail @ ..] = rest {
         let (value, tail) = tail.split_at_checked(usize::from(*length))?;
-        if *field == 0 {
-            return value.try_into().ok();
+        if *field == wanted {
+            return Some(value);
         }
         rest = tail;
     }

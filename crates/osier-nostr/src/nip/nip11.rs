@@ -5,7 +5,10 @@
 
 use serde_json::{Value, json};
 
-use crate::{audience::Audience, connection::Settings, key::PublicKey, moderation::Lists};
+use crate::{
+    audience::Audience, connection::Settings, key::PublicKey, kind::EventKind, moderation::Lists,
+    nip::nip17::APP_DATA,
+};
 
 /// The media type with which a client requests the document.
 pub const MEDIA_TYPE: &str = "application/nostr+json";
@@ -66,7 +69,12 @@ pub fn supported_nips(settings: &Settings) -> Vec<u16> {
         }
     };
     add(settings.min_pow > 0, &[13]);
-    add(settings.gate.kinds().next().is_some(), &[4, 17, 59]);
+    add(settings.gate.covers(EventKind::DIRECT_MESSAGE), &[4]);
+    add(settings.gate.covers(EventKind::GIFT_WRAP), &[17, 59]);
+    add(
+        APP_DATA.iter().all(|kind| settings.gate.covers(*kind)),
+        &[78],
+    );
     add(settings.vanish_urls.iter().next().is_some(), &[62]);
     add(settings.has_members(), &[43]);
     add(settings.has_admins, &[86]);

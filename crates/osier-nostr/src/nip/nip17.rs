@@ -56,19 +56,24 @@ impl Default for Gate {
             EventKind::GIFT_WRAP,
             EventKind::EPHEMERAL_GIFT_WRAP,
         ];
-        Self {
-            kinds: kinds.into(),
-            groups: None,
-            withholding: Withholding::default(),
-        }
+        Self::of(kinds.into())
     }
 }
 
 impl Gate {
     /// Gates nothing, for a relay that trusts all its clients.
     pub fn open() -> Self {
+        Self::of(BTreeSet::new())
+    }
+
+    /// Whether a kind may be gated. The relay has to find the others by their tags.
+    pub const fn may_cover(kind: EventKind) -> bool {
+        !matches!(kind.get(), 5 | 6 | 16 | 62 | 1_984 | 8_000 | 8_001 | 9_000..=9_030 | 13_534 | 39_000..=39_009)
+    }
+
+    pub fn of(kinds: BTreeSet<EventKind>) -> Self {
         Self {
-            kinds: BTreeSet::new(),
+            kinds,
             groups: None,
             withholding: Withholding::default(),
         }
@@ -99,6 +104,12 @@ impl Gate {
         self.groups.is_some() && groups::is_group_event(event)
     }
 
+    /// Whether the index keeps an event with those of groups. Their records have a kind of app data (`GRP-1`).
+    pub fn files_under_group(&self, event: &Event) -> bool {
+        self.is_group_event(event)
+            && (!self.covers(event.kind()) || APP_DATA.contains(&event.kind()))
+    }
+
     pub fn covers(&self, kind: EventKind) -> bool {
         self.kinds.contains(&kind)
     }
@@ -106,6 +117,17 @@ impl Gate {
     pub fn kinds(&self) -> impl Iterator<Item = EventKind> + '_ {
         self.kinds.iter().copied()
     }
+}
+
+/// The kinds of NIP-78, in which applications keep a user's own data.
+pub const APP_DATA: [EventKind; 2] = [EventKind::new(78), EventKind::new(30_078)];
+
+/// The keys that may see a gated event: its signer, and unless it is app data, those in its `p` tags (`NOS-209`).
+pub fn involved(event: &Event) -> impl Iterator<Item = PublicKey> {
+    let named = event
+        .values("p")
+        .filter(|_| !APP_DATA.contains(&event.kind()));
+    std::iter::once(event.pubkey()).chain(named.filter_map(PublicKey::from_hex))
 }
 
 /// A client's authenticated keys, and the gate that applies to it.
@@ -231,7 +253,15 @@ impl Viewer {
         if self.keys.is_empty() {
             return false;
         }
-        self.keys.contains(&event.pubkey()) || event.values("p").any(|hex| self.has_key(hex))
+        // The relay has to find all that is in a group, to erase it with the group.
+        let host = self
+            .gate
+            .groups()
+            .filter(|_| self.gate.files_under_group(event))
+            .map(Groups::relay);
+        involved(event)
+            .chain(host)
+            .any(|key| self.keys.contains(&key))
     }
 
     fn has_key(&self, hex: &str) -> bool {
@@ -267,6 +297,11 @@ impl Viewer {
         }
     }
 
+    /// Whether a filter seems to be meant for gated events, and does not only happen to reach them.
+    pub fn seeks_gated(&self, filter: &Filter) -> bool {
+        self.may_miss(filter) && (filter.kinds().is_some() || filter.tag(Letter::P).is_some())
+    }
+
     /// Whether the filter could match gated events hidden from this viewer (`NOS-60`).
     pub fn may_miss(&self, filter: &Filter) -> bool {
         let own_authors = filter
@@ -286,14 +321,17 @@ impl Viewer {
     /// Whether the viewer can be neither recipient nor signer of a match. Gift wraps are signed by
     /// throwaway keys.
     fn asks_for_others(&self, filter: &Filter, kinds: &[EventKind]) -> bool {
+        let others_sign = filter
+            .authors()
+            .is_some_and(|authors| !authors.iter().any(|author| self.keys.contains(author)));
+        if kinds.iter().all(|kind| APP_DATA.contains(kind)) {
+            return others_sign;
+        }
         let Some(named) = filter.tag(Letter::P) else {
             return false;
         };
         let wraps = [EventKind::GIFT_WRAP, EventKind::EPHEMERAL_GIFT_WRAP];
         let only_wraps = kinds.iter().all(|kind| wraps.contains(kind));
-        let others_sign = filter
-            .authors()
-            .is_some_and(|authors| !authors.iter().any(|author| self.keys.contains(author)));
         !named.values().iter().any(|hex| self.has_key(hex)) && (only_wraps || others_sign)
     }
 }
@@ -304,7 +342,7 @@ impl Access {
             Self::Served => None,
             Self::AuthRequired => Some(Reason::new(
                 Prefix::AuthRequired,
-                "only the sender and the recipients may read direct messages",
+                "only the author and any recipients may read direct messages and other private events",
             )),
             Self::GroupAuthRequired => Some(Reason::new(
                 Prefix::AuthRequired,
@@ -316,7 +354,7 @@ impl Access {
             )),
             Self::Restricted => Some(Reason::new(
                 Prefix::Restricted,
-                "these are other people's direct messages",
+                "these are other people's direct messages or private events",
             )),
         }
     }

@@ -11,7 +11,7 @@ use hyper::{
 };
 use osier_nostr::{
     Event, PublicKey, Seconds, Signature,
-    moderation::{Action, Category, Subject},
+    moderation::{Action, Category},
     nip::{
         nip86::{self, Call, Change, Method},
         nip98,
@@ -144,12 +144,13 @@ async fn apply(
     category: Category,
     change: Change,
 ) -> Outcome {
-    let subject = Subject::parse(category, &call.subject)?;
+    let moderator = Moderator::new(&relay.osier, &relay.index, &relay.settings().server);
+    let subject = block_in_place(|| moderator.subject(category, &call.subject))?;
     let rule = block_in_place(|| relay.index.view()?.rule(subject))?;
     if let Some(verb) = change.verb(category, rule, &relay.index.lists()) {
         let action = Action::new(verb, subject, &call.reason)?;
         let target = relay.target.borrow().clone();
-        let moderator = Moderator::new(&relay.osier, &relay.index, &relay.settings().server);
+
         let acted = moderator
             .act(vec![action], Some(admin), Some(target))
             .await?;

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use osier::{Osier, TopicId};
 use osier_nostr::{
     PublicKey,
-    moderation::{Action, ENTRY_KIND, Subject, Verb},
+    moderation::{Action, Category, ENTRY_KIND, Pasted, Subject, Verb},
 };
 use osier_nostr_db::{Decision, EventIndex, EventView, Moderated};
 use tokio::{
@@ -65,6 +65,18 @@ impl Moderator {
     /// A snapshot of rules, log and reports. Blocks on the disk.
     pub fn view(&self) -> Result<EventView, RelayError> {
         Ok(self.index.view()?)
+    }
+
+    /// Reads what a person has pasted. Blocks on the disk.
+    pub fn subject(&self, category: Category, text: &str) -> Result<Subject, RelayError> {
+        match Pasted::parse(category, text)? {
+            Pasted::Subject(subject) => Ok(subject),
+            Pasted::Version(address) => self
+                .view()?
+                .newest_at(&address)?
+                .map(Subject::Event)
+                .ok_or(RelayError::UnknownAddress),
+        }
     }
 
     /// Enforces actions here. With a `target`, also shares them in its topics and in those that held

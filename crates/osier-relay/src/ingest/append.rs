@@ -11,8 +11,8 @@ use std::{
 };
 
 use futures_util::FutureExt;
-use osier::{Fault, TopicId};
-use osier_nostr::{ConnectionId, Event, Prefix, Published, Reason};
+use osier::TopicId;
+use osier_nostr::{ConnectionId, Event, Prefix, Published, Reason, nip::nip09};
 use osier_nostr_db::{Admission, EventIndex};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
@@ -20,7 +20,11 @@ use tokio::sync::{Notify, watch};
 use super::budget::IngestPermit;
 use crate::{
     clock::Clock,
-    ingest::{admission::BatchAdmission, target::Target},
+    ingest::{
+        admission::BatchAdmission,
+        refusal::{Cause, Refused, refusal},
+        target::Target,
+    },
     limit,
     query::scan::index_failure,
     server::connection_handle::{ConnectionEvent, ConnectionHandle},
@@ -50,6 +54,7 @@ pub(crate) struct Appender {
     pub(crate) index: EventIndex,
     pub(crate) target: watch::Receiver<Target>,
     pub(crate) clock: Clock,
+    pub(crate) refused: watch::Sender<Option<Refused>>,
 }
 
 /// New events by topic. One that came twice is listed twice: neither copy is stored yet.
@@ -168,24 +173,31 @@ impl Appender {
         fresh
     }
 
-    async fn write(&self, target: &Target, topic: TopicId, batch: Vec<Pending>) {
-        // Each id is written once. Afterwards the same set tells the first copy from later ones.
-        let mut unanswered = BTreeSet::new();
-        let events = batch.iter().map(Pending::event);
-        let events: Vec<_> = events
-            .filter(|event| unanswered.insert(event.id()))
-            .collect();
-        // This returns once the events are durable. No `OK true` for them may precede it.
-        let written = target.store(&self.index, topic, &events).await;
-        let refusal = written.err().map(|error| refusal(&error));
-        for pending in batch {
-            let is_first = unanswered.remove(&pending.event.id());
-            pending.answer(match &refusal {
-                Some(reason) => Published::Refused(reason.clone()),
-                None if is_first => Published::Stored,
-                None => Published::Duplicate,
-            });
+    async fn write(&self, target: &Target, topic: TopicId, mut batch: Vec<Pending>) {
+        let written = self.store(target, topic, &batch).await;
+        if let Err(error) = &written {
+            if let Some(refused) = Refused::new(topic, error) {
+                self.refused.send_replace(Some(refused));
+            }
+            // There is room left for removals, in entries of their own.
+            let may_fit = |pending: &mut Pending| {
+                Cause::of(error).is_lack_of_room() && nip09::is_exempt_removal(&pending.event)
+            };
+            let removals: Vec<Pending> = batch.extract_if(.., may_fit).collect();
+            if !removals.is_empty() {
+                let written = self.store(target, topic, &removals).await;
+                answer_all(removals, &written);
+            }
         }
+        answer_all(batch, &written);
+    }
+
+    /// Returns once the events are durable. No `OK true` for them may precede that.
+    async fn store(&self, target: &Target, topic: TopicId, batch: &[Pending]) -> osier::Result<()> {
+        let mut seen = BTreeSet::new();
+        let events = batch.iter().map(Pending::event);
+        let events: Vec<_> = events.filter(|event| seen.insert(event.id())).collect();
+        target.store(&self.index, topic, &events).await
     }
 }
 
@@ -220,28 +232,22 @@ impl Drop for Pending {
     }
 }
 
+fn answer_all(batch: Vec<Pending>, written: &osier::Result<()>) {
+    let refusal = written.as_ref().err().map(refusal);
+    let mut seen = BTreeSet::new();
+    for pending in batch {
+        let is_first = seen.insert(pending.event.id());
+        pending.answer(match &refusal {
+            Some(reason) => Published::Refused(reason.clone()),
+            None if is_first => Published::Stored,
+            None => Published::Duplicate,
+        });
+    }
+}
+
 pub(crate) fn no_topic() -> Reason {
     let message = "no topic is configured for this event; ask the relay's operator";
     Reason::new(Prefix::Blocked, message)
-}
-
-/// Logs a storage error and returns the reason to give the client.
-pub(super) fn refusal(error: &osier::Error) -> Reason {
-    if error.is_recovering() {
-        let message =
-            "the relay was restored, and stores nothing until it has recovered; ask its operator";
-        return Reason::new(Prefix::Error, message);
-    }
-    // Overload is not logged as a failure, and the prefix tells the client to slow down.
-    if error.fault() == Fault::Busy {
-        let message = "the relay's write queue is full; try again";
-        return Reason::new(Prefix::RateLimited, message);
-    }
-    tracing::error!(%error, "events cannot be stored");
-    Reason::new(
-        Prefix::Error,
-        "the relay cannot store events now; try again",
-    )
 }
 
 #[cfg(test)]
@@ -292,6 +298,7 @@ mod tests {
             (fixture.target(), [Published::Stored, Published::Duplicate]),
         ] {
             let appender = Appender {
+                refused: watch::Sender::default(),
                 waiting: Arc::default(),
                 index: fixture.index.clone(),
                 target: watch::channel(target).1,

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc, time::Instant};
 
 use bytes::Bytes;
-use osier::{Topic, TopicId};
+use osier::{Osier, Topic};
 use osier_nostr::{
     Event, EventKind, Hidden, Prefix, PublicKey, Reason, UnverifiedEvent, groups::Groups,
     moderation::Lists, nip::nip70,
@@ -11,16 +11,19 @@ use osier_nostr::{
 use osier_nostr_db::{Admission, EventIndex, verify_in_parallel};
 
 use crate::{
+    Attached,
     access::plugin::{Decision, Plugin, Request, RequestSource},
     clock::Clock,
     error::RelayError,
     ingest::{
         admission::BatchAdmission,
+        import_records::{ImportInput, ImportRecord, ImportRecords},
         no_topic,
         running_imports::{ImportGuard, LeaseRefused, RunningImports},
         target::Target,
     },
     limit,
+    query::unfinished::UnfinishedImports,
 };
 
 #[derive(Debug, Clone)]
@@ -31,6 +34,8 @@ pub struct Importer {
     newest_s: u64,
     plugin: Arc<Plugin>,
     running: Arc<RunningImports>,
+    unfinished: Arc<UnfinishedImports>,
+    osier: Osier,
 }
 
 /// The source of the events. It decides whether protected events are accepted (`NOS-32`).
@@ -98,32 +103,75 @@ type Numbered<T> = (u64, T);
 type Checked = Numbered<Result<Event, String>>;
 
 impl Importer {
-    pub(crate) fn new(
-        index: EventIndex,
-        clock: Clock,
-        newest_s: u64,
-        plugin: Arc<Plugin>,
-        running: Arc<RunningImports>,
-    ) -> Self {
+    pub(crate) fn new(attached: &Attached) -> Self {
         Self {
-            index,
-            clock,
-            newest_s,
-            plugin,
-            running,
+            index: attached.index.clone(),
+            clock: attached.clock,
+            newest_s: attached.settings.nostr.newest_s,
+            plugin: Arc::clone(&attached.plugin),
+            running: Arc::clone(&attached.imports),
+            unfinished: Arc::clone(&attached.unfinished),
+            osier: attached.osier.clone(),
         }
     }
 
-    /// Announces an import of many requests, for [`limit::IMPORT_LEASE`] from now (`NOS-61`).
-    pub fn renew_lease(&self, topic: TopicId, name: &str) -> Result<(), LeaseRefused> {
-        if !self.index.db().serves(&topic) {
+    /// Records an import of many requests in its topic (`NOS-262`). It counts as running for [`limit::IMPORT_LEASE`] from now.
+    pub async fn announce(
+        &self,
+        topic: &Topic,
+        name: &str,
+        input: &ImportInput,
+    ) -> Result<(), RelayError> {
+        if name.len().max(input.first.as_ref().map_or(0, String::len))
+            > limit::IMPORT_NAME_BYTES_MAX
+        {
+            return Err(LeaseRefused::LongName.into());
+        }
+        // It takes no events.
+        if topic.is_closed() {
             return Ok(());
         }
-        self.running.renew(topic, name, Instant::now())
+        let _recording = self.running.recording.lock().await;
+        if self.index.db().serves(&topic.id()) {
+            self.running.renew(topic.id(), name, Instant::now())?;
+        }
+        let records = tokio::task::block_in_place(|| ImportRecords::read(&self.osier, topic))?;
+        records.begin(topic, self.osier.id(), name, input).await?;
+        self.report_unfinished(topic);
+        Ok(())
     }
 
-    pub fn end_lease(&self, topic: TopicId, name: &str) {
-        self.running.end(topic, name);
+    /// Ends this node's import of that name, or any node's with that id, and those that it has repeated. Returns their number.
+    pub async fn end(
+        &self,
+        topic: &Topic,
+        name: &str,
+        input: &ImportInput,
+    ) -> Result<u64, RelayError> {
+        let _recording = self.running.recording.lock().await;
+        let me = self.osier.id();
+        let records = tokio::task::block_in_place(|| ImportRecords::read(&self.osier, topic))?;
+        let is_meant = |record: &ImportRecord| {
+            record.node == me && record.name == name
+                || record.id() == name
+                || input.repeats(&record.input)
+        };
+        let ended = records.end(topic, me, is_meant).await?;
+        // A query right after the import gets `finish`.
+        self.report_unfinished(topic);
+        for record in records.unfinished().filter(|record| is_meant(record)) {
+            self.running.end(topic.id(), &record.name);
+        }
+        self.running.end(topic.id(), name);
+        Ok(ended)
+    }
+
+    /// Lists a topic's unfinished imports among the node's problems. A running relay keeps that up to date.
+    pub fn report_unfinished(&self, topic: &Topic) {
+        if self.index.db().serves(&topic.id()) && !topic.is_closed() {
+            self.unfinished.note_change(topic.id());
+            tokio::task::block_in_place(|| self.unfinished.update());
+        }
     }
 
     /// Withholds `finish` while the guard lives, unless the relay serves none of the topics.

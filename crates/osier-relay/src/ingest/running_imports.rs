@@ -20,6 +20,8 @@ use crate::limit;
 #[derive(Debug, Default)]
 pub(crate) struct RunningImports {
     guards: AtomicUsize,
+    /// Held while records are read and written, so that no two imports take one key.
+    pub(crate) recording: tokio::sync::Mutex<()>,
     /// When each lease ends, by topic and the name that its importer chose.
     leases: Mutex<BTreeMap<(TopicId, String), Instant>>,
 }

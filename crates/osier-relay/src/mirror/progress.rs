@@ -100,6 +100,10 @@ impl Progress {
         }
     }
 
+    pub(super) fn stop_saving(&mut self) {
+        self.keys.clear();
+    }
+
     pub(super) fn cover_all(&self) -> Result<(), EventDbError> {
         self.cover(Some(self.within))
     }

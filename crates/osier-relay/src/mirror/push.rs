@@ -6,8 +6,8 @@ use std::{
 };
 
 use osier_nostr::{
-    ClientMessage, Event, EventId, EventKind, Filter, Letter, Page, Prefix, Reason, RelayMessage,
-    UnverifiedEvent, groups, nip::nip70,
+    ClientMessage, Event, EventId, EventKind, Filter, Hidden, Letter, Page, Prefix, Reason,
+    RelayMessage, UnverifiedEvent, groups, nip::nip70,
 };
 use osier_nostr_db::{Budget, Hit};
 
@@ -238,8 +238,20 @@ fn record_answer(id: EventId, accepted: bool, reason: &Reason, report: &mut Tran
         (true, Some(Prefix::Duplicate)) => {}
         (true, _) => report.taken += 1,
         (false, _) => {
+            report.needless += u64::from(is_needless(reason));
             report.rejected += 1;
             report.reason(id, &reason_text(reason));
         }
     }
+}
+
+/// Whether the relay would not show the event anyway. The two prefixes are strfry's.
+fn is_needless(reason: &Reason) -> bool {
+    reason.prefix() == Some(Prefix::Duplicate)
+        || ["replaced:", "deleted:"]
+            .iter()
+            .any(|prefix| reason.text().starts_with(prefix))
+        || [Hidden::Deleted, Hidden::Replaced]
+            .iter()
+            .any(|hidden| hidden.reason() == *reason)
 }

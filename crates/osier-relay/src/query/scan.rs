@@ -208,8 +208,8 @@ impl Reader {
             Work::StartScan(mut pages, viewer) => {
                 // Checked first, so that the snapshot contains whatever made the topics complete,
                 // and all events of an import that has ended.
-                let synced = self.completion.is_complete();
-                let is_importing = self.imports.is_any(Instant::now());
+                let synced = self.completion.lacks_nothing();
+                let is_importing = self.is_importing();
                 let view = self.index.view()?;
                 let gaps = Gaps {
                     is_importing,
@@ -241,8 +241,7 @@ impl Reader {
             }
             Work::Scan(cursor) => scan_step(cursor),
             Work::StartCount(filters, viewer) => {
-                let is_partial =
-                    !self.completion.is_complete() || self.imports.is_any(Instant::now());
+                let is_partial = !self.completion.lacks_nothing() || self.is_importing();
                 let view = self.index.view()?;
                 let Some(index) = self.search_for(filters.iter()) else {
                     let has_gap = is_partial || self.may_hide_group_events(filters.iter());
@@ -268,6 +267,10 @@ impl Reader {
             Work::NegCollect(collector, memory, frame) => self.collect(collector, memory, frame),
             Work::NegAnswer(session, frame) => Ok(Break(neg_answer(session, &frame))),
         }
+    }
+
+    fn is_importing(&self) -> bool {
+        self.imports.is_any(Instant::now()) || self.completion.imports().is_any()
     }
 
     fn may_hide_group_events<'a>(&self, mut filters: impl Iterator<Item = &'a Filter>) -> bool {
@@ -417,7 +420,7 @@ mod tests {
     use tokio::sync::watch;
 
     use super::*;
-    use crate::testing::Fixture;
+    use crate::{query::unfinished::UnfinishedImports, testing::Fixture};
 
     /// More than one step can read.
     const NOTES: u64 = 1_200;
@@ -426,7 +429,12 @@ mod tests {
         Reader {
             index: fixture.index.clone(),
             search: None,
-            completion: Arc::new(Completion::new(watch::channel(0).1, 0, Gate::default())),
+            completion: Arc::new(Completion::new(
+                watch::channel(0).1,
+                0,
+                Gate::default(),
+                Arc::new(UnfinishedImports::new(fixture.relay.osier.clone())),
+            )),
             imports: Arc::default(),
             clock: fixture.clock,
             neg_items_max: 10_000,

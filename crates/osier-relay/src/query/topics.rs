@@ -9,7 +9,9 @@ use std::{
     time::Duration,
 };
 
-use osier::{Coverage, Fault, Lsn, Osier, Role, SyncEvent, Synced, Topic, TopicId, TopicPhase};
+use osier::{
+    Coverage, Fault, Lsn, NodeId, Osier, Role, SyncEvent, Synced, Topic, TopicId, TopicPhase,
+};
 use osier_nostr::{groups::Groups, nip::nip17::Gate};
 use parking_lot::Mutex;
 use tokio::{
@@ -18,7 +20,11 @@ use tokio::{
 };
 
 use crate::{
-    ingest::gossip::Inbound, limit, live::feed::LogRange, query::suspension::Suspension,
+    Attached,
+    ingest::gossip::Inbound,
+    limit,
+    live::feed::LogRange,
+    query::{suspension::Suspension, unfinished::UnfinishedImports},
     server::workers::Workers,
 };
 
@@ -33,6 +39,7 @@ pub(crate) struct Completion {
     required: usize,
     suspension: Suspension,
     gate: Gate,
+    imports: Arc<UnfinishedImports>,
 }
 
 #[derive(Debug)]
@@ -58,6 +65,10 @@ enum TopicCompletion {
     Sole,
     /// A trusted provider confirmed the whole history.
     Complete,
+    /// Complete but for what this archive, and perhaps others, may have taken while out of reach.
+    Away(NodeId),
+    /// Some node has not finished an import. No single topic has this state.
+    Importing,
     /// Complete as of a bucket's last upload. Events taken since then can have any date, so this
     /// settles no filter.
     Archived,
@@ -70,6 +81,10 @@ enum TopicCompletion {
 
 impl TopicCompletion {
     const fn is_complete(self) -> bool {
+        matches!(self, Self::Sole | Self::Complete | Self::Away(_))
+    }
+
+    const fn lacks_nothing(self) -> bool {
         matches!(self, Self::Sole | Self::Complete)
     }
 
@@ -85,18 +100,29 @@ impl TopicCompletion {
     }
 
     fn synced(synced: &Synced) -> Self {
-        match (synced.coverage == Coverage::Complete, synced.session) {
-            (false, _) => Self::From,
-            (true, _) if synced.as_of.is_some() => Self::Archived,
-            (true, None) if synced.away.is_empty() => Self::Sole,
-            (true, _) => Self::Complete,
+        if synced.coverage != Coverage::Complete {
+            Self::From
+        } else if synced.as_of.is_some() {
+            Self::Archived
+        } else if let Some(away) = synced.away.first() {
+            Self::Away(away.node)
+        } else if synced.session.is_none() {
+            Self::Sole
+        } else {
+            Self::Complete
         }
     }
 }
 
 impl Completion {
-    pub(crate) fn new(changes: watch::Receiver<u64>, configured: usize, gate: Gate) -> Self {
+    pub(crate) fn new(
+        changes: watch::Receiver<u64>,
+        configured: usize,
+        gate: Gate,
+        imports: Arc<UnfinishedImports>,
+    ) -> Self {
         Self {
+            imports,
             gate,
             topics: Mutex::default(),
             // Until the list has been read once, nothing is complete.
@@ -107,7 +133,31 @@ impl Completion {
         }
     }
 
+    pub(crate) fn imports(&self) -> &UnfinishedImports {
+        &self.imports
+    }
+
+    /// Enough for decisions about groups, which must go on while an archive is away.
     pub(crate) fn is_complete(&self) -> bool {
+        self.is_every_topic(TopicCompletion::is_complete)
+    }
+
+    /// What `finish` and exact counts need (`NOS-60`).
+    pub(crate) fn lacks_nothing(&self) -> bool {
+        self.is_every_topic(TopicCompletion::lacks_nothing)
+    }
+
+    pub(crate) fn absent_archive(&self) -> Option<(TopicId, NodeId)> {
+        self.topics
+            .lock()
+            .iter()
+            .find_map(|(topic, served)| match served.state {
+                TopicCompletion::Away(archive) => Some((*topic, archive)),
+                _ => None,
+            })
+    }
+
+    fn is_every_topic(&self, holds: fn(TopicCompletion) -> bool) -> bool {
         // The known states can be outdated in two ways: the node's list of topics has changed and
         // the watcher has not caught up, or the process was suspended.
         let current = self.version.load(Ordering::SeqCst) == *self.changes.borrow()
@@ -116,7 +166,7 @@ impl Completion {
         // `all` is true of no topics, so the configured ones must also be present.
         current
             && topics.len() >= self.required
-            && topics.values().all(|served| served.state.is_complete())
+            && topics.values().all(|served| holds(served.state))
     }
 
     pub(crate) fn is_topic_complete(&self, topic: TopicId) -> bool {
@@ -136,11 +186,15 @@ impl Completion {
     /// The state of the topic that is worst off, as one word.
     pub(crate) fn worst_state(&self) -> &'static str {
         let is_outdated = self.suspension.check();
+        let is_importing = self.imports.is_any();
         let topics = self.topics.lock();
         let states = topics.values().map(|served| served.state);
         let mut worst = states.max().unwrap_or(TopicCompletion::Pending);
         if is_outdated || topics.len() < self.required {
             worst = worst.max(TopicCompletion::Pending);
+        }
+        if is_importing {
+            worst = worst.max(TopicCompletion::Importing);
         }
         worst.into()
     }
@@ -183,17 +237,19 @@ pub(crate) type Feed = Arc<Workers<LogRange>>;
 
 impl TopicWatcher {
     pub(crate) async fn start(
-        osier: Osier,
-        served: Option<BTreeSet<TopicId>>,
+        attached: &Attached,
         feed: Feed,
         inbound: Arc<Inbound>,
-        gate: Gate,
     ) -> osier::Result<Self> {
+        let osier = attached.osier.clone();
+        let served = attached.settings.topics.clone();
+        let gate = attached.settings.nostr.gate.clone();
+        let imports = Arc::clone(&attached.unfinished);
         let changes = osier.topic_changes();
         let configured = served.as_ref().map_or(0, BTreeSet::len);
         let groups = gate.groups().cloned();
         let mut watcher = Self {
-            completion: Arc::new(Completion::new(changes.clone(), configured, gate)),
+            completion: Arc::new(Completion::new(changes.clone(), configured, gate, imports)),
             osier,
             served,
             changes,
@@ -279,6 +335,7 @@ impl TopicWatcher {
             let gone = gone(id);
             if gone {
                 handle.abort();
+                self.completion.imports.note_change(*id);
                 if let Some(groups) = &self.groups {
                     groups.observe_dangling(*id, u64::MAX);
                 }
@@ -325,6 +382,7 @@ impl TopicWatcher {
                 // `fetch_max` hands each position to the feed once, however often it is reported.
                 let after = Lsn::new(before.fetch_max(upto.get(), Ordering::SeqCst));
                 if upto > after {
+                    completion.imports.note_change(id);
                     feed.submit(LogRange {
                         topic: id,
                         after,
@@ -389,6 +447,7 @@ fn update_completion(
         SyncEvent::Behind { .. } => TopicCompletion::Pending,
         _ => return,
     };
+    completion.imports.note_change(topic);
     completion.edit(|topics| {
         if let Some(served) = topics.get_mut(&topic) {
             served.state = state;

@@ -61,6 +61,8 @@ pub(crate) struct Connection {
     /// Number of events at the verifiers.
     verifying: usize,
     auth_grace: Option<Pin<Box<Sleep>>>,
+    /// Runs until the client's first message.
+    silence: Option<Pin<Box<Sleep>>>,
 }
 
 enum Wakeup {
@@ -68,6 +70,7 @@ enum Wakeup {
     /// A paused scan can continue.
     Writable,
     Frame(Option<Result<Message, Error>>),
+    Silent,
     AuthGraceEnded,
     Failed,
 }
@@ -105,11 +108,18 @@ impl Connection {
             outputs: out.into(),
             verifying: 0,
             auth_grace: None,
+            silence: None,
         })
     }
 
     /// Boxed because a future stores its arguments twice, and there is one per connection.
     pub(crate) async fn run(mut self: Box<Self>) {
+        let delay = self
+            .machine
+            .settings()
+            .challenge_delay()
+            .filter(|ms| *ms > 0);
+        self.silence = delay.map(|ms| Box::pin(sleep(Duration::from_millis(ms))));
         let reason = self.serve().await;
         // A client may disconnect without waiting for `OK`. Its events still count.
         let _ = tokio::time::timeout(limit::CLOSE_TIMEOUT, self.finish_verifying()).await;
@@ -135,7 +145,11 @@ impl Connection {
                 }
                 Wakeup::Writable => self.resume(),
                 Wakeup::AuthGraceEnded => self.handle_input(Input::AuthGraceEnded),
-                Wakeup::Frame(Some(Ok(message))) => self.message(&message),
+                Wakeup::Silent => self.handle_input(Input::Silent),
+                Wakeup::Frame(Some(Ok(message))) => {
+                    self.silence.take_if(|_| message.is_text());
+                    self.message(&message);
+                }
                 Wakeup::Frame(Some(Err(error))) => return CloseReason::of_read_error(&error),
                 Wakeup::Frame(None) | Wakeup::Failed => return None,
             }
@@ -192,6 +206,13 @@ impl Connection {
             }
             if let Poll::Ready(frame) = self.socket.read(cx) {
                 return Poll::Ready(Wakeup::Frame(frame));
+            }
+            if self
+                .silence
+                .take_if(|timer| timer.as_mut().poll(cx).is_ready())
+                .is_some()
+            {
+                return Poll::Ready(Wakeup::Silent);
             }
             // Checked last, because the `AUTH` may be queued behind other requests.
             match self

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use osier_core::TopicId;
-use osier_store::{Store, StoreError};
+use osier_store::{Store, StoreError, Urgency};
 use osier_sync::{Commit, DiskError};
 use osier_task::Instant;
 
@@ -15,6 +15,8 @@ const REST_PER_MEASUREMENT: u32 = 20;
 pub(super) struct TopicSizes {
     bytes_max: u64,
     topics: BTreeMap<TopicId, Size>,
+    /// The size at which each was found to be full. That can be far beyond the limit.
+    full_at: BTreeMap<TopicId, u64>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -29,6 +31,7 @@ impl TopicSizes {
         Self {
             bytes_max,
             topics: BTreeMap::new(),
+            full_at: BTreeMap::new(),
         }
     }
 
@@ -38,22 +41,23 @@ impl TopicSizes {
         &mut self,
         store: &Store,
         commits: &[Commit],
-        has_only_records: bool,
+        urgency: Urgency,
     ) -> Result<(), DiskError> {
         let mut added = BTreeMap::<TopicId, u64>::new();
         for entry in commits.iter().flat_map(|commit| &commit.entries) {
             *added.entry(entry.header().topic()).or_default() += entry.to_wire().size() as u64;
         }
-        // Twice the limit has room to retract every message, and still bounds a flood of records.
-        let most = if has_only_records {
-            self.bytes_max.saturating_mul(2)
-        } else {
-            self.bytes_max
-        };
         for topic in added.keys() {
-            let held = self.bytes(store, *topic, most);
+            let held = self.bytes(store, *topic, self.most(*topic, urgency));
             let held = held.map_err(|error| DiskError::Other(error.to_string()))?;
-            if held > most && !(has_only_records && is_by_owner(store, *topic, commits)) {
+            if held > self.bytes_max {
+                self.full_at.entry(*topic).or_insert(held);
+            } else {
+                self.full_at.remove(topic);
+            }
+            if held > self.most(*topic, urgency)
+                && !(urgency == Urgency::Record && is_by_owner(store, *topic, commits))
+            {
                 return Err(DiskError::TopicFull(self.bytes_max));
             }
         }
@@ -63,6 +67,16 @@ impl TopicSizes {
             }
         }
         Ok(())
+    }
+
+    /// As much again as the limit has room to remove every message, and still bounds a flood.
+    fn most(&self, topic: TopicId, urgency: Urgency) -> u64 {
+        let beyond = match urgency {
+            Urgency::Message => 0,
+            Urgency::Removal => self.full_at.get(&topic).copied().unwrap_or(self.bytes_max),
+            Urgency::Record => self.bytes_max,
+        };
+        self.bytes_max.saturating_add(beyond)
     }
 
     /// Measures the topic if it is new, or seems to have more than `expected`.

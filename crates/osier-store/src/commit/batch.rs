@@ -15,6 +15,16 @@ use crate::{
 /// Any member can write entries of any kind, so a larger one counts as a message.
 const RECORD_BYTES_MAX: usize = 4096;
 
+/// How much of the room that is kept for cleaning up an entry may take (`STO-204`, `STO-230`).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Urgency {
+    Message,
+    /// A user's request to delete. Anybody can send those, so they leave room for records.
+    Removal,
+    /// What an owner needs: its control records, and other small records such as retractions.
+    Record,
+}
+
 /// Entries and metadata for any number of topics, written in one transaction with one sync.
 ///
 /// Group commit is up to the caller: merge everything that is waiting. Entries may be unordered or
@@ -154,16 +164,24 @@ impl Batch {
         self.topics.get(topic).map_or(&[], |topic| &topic.entries)
     }
 
-    /// Whether it has only what an owner needs to clean up: the owner's control records, and other small
-    /// records such as retractions. Those are taken when there is no room for messages (`STO-204`).
-    pub fn has_only_records(&self) -> bool {
-        self.topics.values().all(|part| {
-            part.entries.iter().all(|entry| {
+    /// That of its least urgent entry.
+    pub(crate) fn urgency(&self, cleans_up: &dyn Fn(&Entry) -> bool) -> Urgency {
+        let mut least = Urgency::Record;
+        for part in self.topics.values() {
+            for entry in &part.entries {
                 let is_control = || part.controls.iter().any(|row| row.hash == entry.hash());
-                !Retraction::is_retractable(entry.header().kind())
+                if !Retraction::is_retractable(entry.header().kind())
                     && (entry.size() <= RECORD_BYTES_MAX || is_control())
-            })
-        })
+                {
+                    continue;
+                }
+                if !cleans_up(entry) {
+                    return Urgency::Message;
+                }
+                least = Urgency::Removal;
+            }
+        }
+        least
     }
 
     /// Whether it removes entries from a cache.

@@ -52,6 +52,12 @@ pub trait Projection: Send + Sync {
         Ok(())
     }
 
+    /// Whether an entry is taken when there is no room for messages, as a request to delete is (`STO-204`).
+    fn cleans_up(&self, entry: &Entry) -> bool {
+        let _ = entry;
+        false
+    }
+
     /// Whether an entry must stay on disk when its topic has a bucket.
     fn pins(&self, entry: &Entry) -> bool {
         let _ = entry;

@@ -29,6 +29,12 @@ pub(super) fn decode(input: impl Read + 'static) -> io::Result<impl Read> {
             "it is a {format} file; unpack it with `{unpack} FILE | osier import TOPIC -`"
         )));
     }
+    // Its byte order mark begins with that of UTF-16.
+    if matches!(head[..], [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..]) {
+        return Err(io::Error::other(
+            "it is UTF-32; convert it with `iconv -f UTF-32 -t UTF-8`",
+        ));
+    }
     Ok(DecodeReaderBytesBuilder::new()
         .encoding(unmarked_utf16(&head))
         .utf8_passthru(true)

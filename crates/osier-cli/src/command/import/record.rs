@@ -31,8 +31,12 @@ pub(super) struct Record {
 pub(super) enum Content {
     /// JSON without line breaks.
     Event(Vec<u8>),
-    /// A line without an event, or an application's item from `osier export --json`.
+    /// A line without an event.
     Text(Vec<u8>),
+    /// An application's item from `osier export --json`. It need not be text.
+    Item(Vec<u8>),
+    /// The input ends within an event.
+    CutOff,
     /// Why this part cannot be imported.
     Invalid(String),
 }
@@ -45,7 +49,11 @@ impl Content {
 
     pub(super) fn bounded(self) -> Self {
         match self {
-            Self::Event(bytes) | Self::Text(bytes) if bytes.len() > ITEM_BYTES_MAX => too_long(),
+            Self::Event(bytes) | Self::Text(bytes) | Self::Item(bytes)
+                if bytes.len() > ITEM_BYTES_MAX =>
+            {
+                too_long()
+            }
             content => content,
         }
     }
@@ -101,6 +109,14 @@ fn malformed(error: &serde_json::Error, available: usize) -> Content {
     if error.is_eof() && available > ITEM_BYTES_MAX {
         return too_long();
     }
+    if error.is_eof() {
+        return Content::CutOff;
+    }
+    if error.to_string().starts_with("invalid unicode code point") {
+        return Content::Invalid(
+            "it is not UTF-8, but perhaps Windows-1252; convert the file with iconv".to_owned(),
+        );
+    }
     // The position counts from the start of the object, which would mislead.
     let error = error.to_string();
     let cause = error.split(" at line ").next().unwrap_or_default();
@@ -117,7 +133,7 @@ fn items(entry: &Entry) -> Vec<Content> {
         kind if kind == u64::from(Kind::NOSTR.get()) => {
             items.map(|item| Content::event(&item)).collect()
         }
-        _ => items.map(|item| Content::Text(item).bounded()).collect(),
+        _ => items.map(|item| Content::Item(item).bounded()).collect(),
     }
 }
 

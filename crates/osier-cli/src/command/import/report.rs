@@ -102,6 +102,11 @@ impl Report {
         if accepted == 0 && self.refused > 0 {
             return Err(Failure::other("nothing was imported").hint("The reasons are above"));
         }
+        if accepted == 0 {
+            return Err(Failure::other("nothing was imported")
+                .because("the input is empty")
+                .hint("Check the file, or the command that writes into the pipe"));
+        }
         Ok(())
     }
 

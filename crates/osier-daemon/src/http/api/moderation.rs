@@ -10,7 +10,7 @@ use osier_api::{
 use osier_http::{ApiError, ApiResult, Body, Params};
 use osier_relay::{
     Decision, Moderator, RelayError,
-    moderation::{Action, Category, Subject, Verb},
+    moderation::{Action, Category, Verb},
 };
 
 use super::nostr::service;
@@ -30,7 +30,8 @@ pub(crate) async fn act(
 ) -> ApiResult<Json<Moderated>> {
     let _writing = shared.common.writes.read().await;
     let nostr = service(&shared)?;
-    let actions = parse(&request)?;
+    let moderator = nostr.moderator();
+    let actions = tokio::task::block_in_place(|| parse(&moderator, &request))?;
     let target = if request.local == Some(true) {
         None
     } else {
@@ -43,7 +44,7 @@ pub(crate) async fn act(
     let may_remove = actions.iter().any(|action| {
         action.verb() == Verb::Remove || action.subject().category() == Category::Node
     });
-    let moderator = nostr.moderator();
+
     let acted = match moderator.act(actions, None, target).await {
         Ok(acted) => acted,
         Err(error @ RelayError::OwnKey) => return Err(invalid(error)),
@@ -166,7 +167,7 @@ fn read_reports(moderator: &Moderator) -> ApiResult<Reports> {
     })
 }
 
-fn parse(request: &ModerationRequest) -> ApiResult<Vec<Action>> {
+fn parse(moderator: &Moderator, request: &ModerationRequest) -> ApiResult<Vec<Action>> {
     let verbs = "`action` must be remove, ban, allow, dismiss, follow or clear";
     let verb = request.action.parse().map_err(|_| invalid(verbs))?;
     let types = "`type` must be event, key, kind, address or node";
@@ -175,7 +176,13 @@ fn parse(request: &ModerationRequest) -> ApiResult<Vec<Action>> {
         return Err(invalid(format!("give 1 to {SUBJECTS_MAX} subjects")));
     }
     let reason = request.reason.as_deref().unwrap_or_default();
-    let action = |text| Action::new(verb, Subject::parse(category, text)?, reason);
+    let action = |text| {
+        Ok::<_, RelayError>(Action::new(
+            verb,
+            moderator.subject(category, text)?,
+            reason,
+        )?)
+    };
     request
         .subjects
         .iter()

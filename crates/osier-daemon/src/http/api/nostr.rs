@@ -6,9 +6,9 @@ use axum::{
     http::StatusCode,
 };
 use bytes::Bytes;
-use osier_api::{ImportLease, Imported, MirrorReport, MirrorRequest, RefusedLine};
-use osier_http::{ApiError, ApiResult, Body, TopicParam, invalid};
-use osier_relay::{EventSource, Target, limit};
+use osier_api::{ImportLease, ImportQuery, Imported, MirrorReport, MirrorRequest, RefusedLine};
+use osier_http::{ApiError, ApiResult, Body, Params, TopicParam, invalid};
+use osier_relay::{EventSource, ImportInput, RelayError, Target, limit};
 use serde::Deserialize;
 
 use crate::{
@@ -32,7 +32,7 @@ pub(crate) async fn import(
         .import(&target, &lines, EventSource::Operator)
         .await;
     let imported = imported.map_err(|error| {
-        let hint = "send the lines again: known events are skipped";
+        let hint = "once that is mended, send the lines again: known events are skipped";
         ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, error.to_string(), hint)
     })?;
     let reasons = imported.reasons.into_iter();
@@ -53,36 +53,52 @@ pub(crate) struct ImportPath {
 
 /// Announces an import of many requests, or renews the announcement.
 ///
-/// While it lasts, the relay does not say `finish`.
+/// Until it is ended, no relay of the topic says `finish`.
 #[utoipa::path(put, path = "/v1/topics/{t}/nostr/imports/{name}", tag = "entries",
-    params(("name" = String, Path, description = "Chosen by the importer; up to 64 bytes")),
+    params(("name" = String, Path, description = "Chosen by the importer; up to 64 bytes"), ImportQuery),
     responses((status = 200, body = ImportLease)))]
 pub(crate) async fn renew_import(
     State(shared): State<Shared>,
     TopicParam(topic): TopicParam,
     Path(path): Path<ImportPath>,
+    Params(ImportQuery { first, bytes }): Params<ImportQuery>,
 ) -> ApiResult<Json<ImportLease>> {
-    let renewed = service(&shared)?
+    let _writing = shared.common.writes.read().await;
+    let input = ImportInput { first, bytes };
+    service(&shared)?
         .importer
-        .renew_lease(topic.id(), &path.name);
-    renewed.map_err(invalid(
-        "use a shorter name, or wait until another import has ended",
-    ))?;
+        .announce(&topic, &path.name, &input)
+        .await
+        .map_err(unrecorded)?;
     let lease_ms = u64::try_from(limit::IMPORT_LEASE.as_millis()).unwrap_or(u64::MAX);
-    Ok(Json(ImportLease { lease_ms }))
+    Ok(Json(ImportLease { lease_ms, ended: 0 }))
 }
 
 /// Ends an announced import.
 #[utoipa::path(delete, path = "/v1/topics/{t}/nostr/imports/{name}", tag = "entries",
-    params(("name" = String, Path, description = "The name that it was announced with")),
+    params(("name" = String, Path, description = "The name that it was announced with, or the id that the status shows"), ImportQuery),
     responses((status = 200, body = ImportLease)))]
 pub(crate) async fn end_import(
     State(shared): State<Shared>,
     TopicParam(topic): TopicParam,
     Path(path): Path<ImportPath>,
+    Params(ImportQuery { first, bytes }): Params<ImportQuery>,
 ) -> ApiResult<Json<ImportLease>> {
-    service(&shared)?.importer.end_lease(topic.id(), &path.name);
-    Ok(Json(ImportLease { lease_ms: 0 }))
+    let _writing = shared.common.writes.read().await;
+    let input = ImportInput { first, bytes };
+    let ended = service(&shared)?
+        .importer
+        .end(&topic, &path.name, &input)
+        .await
+        .map_err(unrecorded)?;
+    Ok(Json(ImportLease { lease_ms: 0, ended }))
+}
+
+fn unrecorded(error: RelayError) -> ApiError {
+    match error {
+        RelayError::Node(error) => error.into(),
+        other => invalid("use a shorter name, or wait until another import has ended")(other),
+    }
 }
 
 /// Pulls events from another relay, pushes them there, or both.

@@ -15,7 +15,7 @@ use tokio::{
 
 use super::{GroupHost, on_index};
 use crate::{
-    ingest::append::{no_topic, refusal},
+    ingest::{append::no_topic, refusal::refusal},
     limit,
 };
 

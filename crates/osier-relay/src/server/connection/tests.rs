@@ -99,6 +99,7 @@ async fn an_event_verified_during_shutdown_is_stored() {
     timeout(PATIENCE, connection.run()).await.unwrap();
 
     let appender = Appender {
+        refused: watch::Sender::default(),
         waiting: Arc::clone(&fixture.relay.ingest.to_append),
         index: fixture.index.clone(),
         target: watch::channel(fixture.target()).1,

@@ -20,7 +20,10 @@ fn scan(input: impl AsRef<[u8]>, finds_events: bool) -> Vec<(u64, char, String)>
                 let event: Value = serde_json::from_slice(&json).unwrap();
                 (line, 'E', event["content"].as_str().unwrap().to_owned())
             }
-            Content::Text(text) => (line, 'T', String::from_utf8_lossy(&text).into_owned()),
+            Content::CutOff => (line, '!', "cut off".to_owned()),
+            Content::Text(text) | Content::Item(text) => {
+                (line, 'T', String::from_utf8_lossy(&text).into_owned())
+            }
             Content::Invalid(why) => (line, '!', why),
         }
     };

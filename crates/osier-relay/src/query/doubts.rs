@@ -1,0 +1,71 @@
+//! Tells the operator why a relay whose topics are complete sends no `finish`, and what ends that (`NOS-60`, `NOS-262`).
+
+use std::{sync::Arc, time::Duration};
+
+use osier::{NodeId, Topic, TopicId, internal::Health};
+use tokio::{task::block_in_place, time::sleep};
+
+use super::topics::Completion;
+use crate::{ingest::import_records::ImportRecord, relay::Relay};
+
+const CHECK_EVERY: Duration = Duration::from_secs(2);
+
+pub(crate) async fn warn(relay: Arc<Relay>, completion: Arc<Completion>) {
+    let of_archives = relay.osier.health("relay", "away");
+
+    loop {
+        sleep(CHECK_EVERY).await;
+        // Most nodes have nothing to do with Nostr, and should not be warned.
+        let is_used = || {
+            relay.has_had_clients()
+                || block_in_place(|| relay.index.view()?.has_events()).unwrap_or(true)
+        };
+        let absent = completion
+            .absent_archive()
+            .filter(|_| relay.settings().server.nostr.finish_needs_sync && is_used());
+        report(&of_archives, absent.map(absence));
+        block_in_place(|| completion.imports().update());
+    }
+}
+
+pub(super) fn report_imports(topic: &Topic, records: &[&ImportRecord]) {
+    report(
+        &topic.health("relay", "import"),
+        records
+            .first()
+            .map(|first| unfinished(topic.id(), first, records.len())),
+    );
+}
+
+fn report(health: &Health, cause: Option<String>) {
+    match cause {
+        Some(cause) => health.note(format_args!(
+            "the Nostr relay sends no `finish` and no exact counts, because {cause}"
+        )),
+        None => health.succeed(),
+    }
+}
+
+fn absence((topic, archive): (TopicId, NodeId)) -> String {
+    let topic = topic.short();
+    format!(
+        "the archive {} of topic {topic} is away, and may have accepted events. Start it, or make it reachable. If it is gone for \
+         good, have the owner run `osier revoke {topic} {archive}`, or run `osier trust rm {topic} {archive}` here",
+        archive.short()
+    )
+}
+
+fn unfinished(topic: TopicId, record: &ImportRecord, count: usize) -> String {
+    let topic = topic.short();
+    let among = if count > 1 {
+        format!(", the first of {count}")
+    } else {
+        String::new()
+    };
+    format!(
+        "node {} has not finished an import{among}. If that is no longer running, repeat it, or give up its \
+         missing events with `osier import {topic} --give-up {}`",
+        record.node.short(),
+        record.id()
+    )
+}
