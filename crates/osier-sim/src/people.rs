@@ -258,7 +258,7 @@ impl World {
     }
 
     fn steal(&mut self, node: NodeIndex) {
-        if self.roster(node).is_none() {
+        if self.roster(node).is_none() || self.has_last_roster(node) {
             return;
         }
         self.reach.met(Fault::Theft);

@@ -47,7 +47,7 @@ pub(super) fn describe(context: &TopicContext, state: &TopicState) -> Option<Str
             archives(context, &[*node])
         ),
         NextStep::DeclareComplete if state.role == osier::Role::Peer => format!(
-            "Only an archive can accept it as it is. Join it again with `--role archive`, and then run {}.",
+            "To accept it as it is, join it again with `--role archive`, and then run {}.",
             declaration(context)
         ),
         NextStep::DeclareComplete if context.space.is_some() => {

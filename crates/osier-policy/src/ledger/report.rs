@@ -2,7 +2,9 @@
 
 use std::{cmp::Reverse, sync::Arc};
 
-use osier_core::{Checkpoint, Cover, EntryHash, NodeId, RunRow, Sequel, SetSum, Signed, Timestamp};
+use osier_core::{
+    Checkpoint, Cover, Currency, EntryHash, NodeId, RunRow, Sequel, SetSum, Signed, Timestamp,
+};
 
 use super::{
     Account, Heard, Ledger, compat,
@@ -49,8 +51,13 @@ impl Ledger {
     /// `is_drained` says that a session with the node is valid evidence. What it has announced
     /// since is on its way by gossip, or the topic falls behind (`GOS-8`).
     pub fn account(&self, node: NodeId, is_drained: bool) -> Account {
-        // With another store about, the drained one may have gone since.
+        // A store that is filling up does not answer for the one that gave a hint. And with another store about, the drained one
+        // may have gone since.
+        let is_filling = self
+            .latest(node)
+            .is_some_and(|latest| latest.currency == Currency::Partial);
         let has_hint = !is_drained && self.is_hinted(node)
+            || is_filling && self.hints.entries(node).is_some()
             || self.handshakes.entries(node).is_some() && self.has_absent_store(node);
         if has_hint || self.announcements.overflowed().contains(&node) {
             return Account::Ahead;

@@ -82,3 +82,27 @@ fn a_request_from_before_a_removal_carries_no_later_message() {
         }
     }
 }
+
+/// `CMP-223`.
+#[test]
+fn an_empty_store_does_not_answer_for_the_handshake_of_a_wiped_one() {
+    let (wiped, other) = (0, 1);
+    let mut world = running(&[NodeSpec::archive()], |_| {});
+    write(&mut world, wiped, 1);
+    world.run_for(30 * SEC);
+    world.partition(&[wiped], &[other]);
+    write(&mut world, wiped, 5);
+    world.run_for(60 * SEC);
+    world.drop_gossip(other, true);
+    world.limit_downlink(other, 1);
+    world.reconnect(&[wiped], &[other]);
+    let healed = world.now();
+    assert!(world.run_while(120 * SEC, |world| sessions_begun(world, other, healed) == 0));
+    world.disconnect(wiped, other);
+    world.crash(wiped);
+    world.wipe(wiped);
+    world.start(wiped);
+    world.run_for(20 * SEC);
+    no_violation(&world);
+    assert_eq!(world.state(other, 0).unwrap().synced, None);
+}
