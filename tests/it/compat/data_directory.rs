@@ -12,6 +12,7 @@ use crate::support::{
     ok,
     program::Program,
     release::Release,
+    wait_until,
 };
 
 /// What was published at the relay.
@@ -90,7 +91,11 @@ fn open_topics_are_intact(recording: &Recording) {
     for topic in ["lobby", "notes", "granted", "home"] {
         owner.until_status(topic, is_complete);
     }
-    // The hints may gain `finish`: the first release waited for a granted archive that never joined.
+    // The replay node is a granted archive of that topic, and has never joined it.
+    owner.ok(&["trust", "rm", "granted", &replay.id()]);
+    wait_until("no archive is away", || {
+        answers(&owner)["hints"].to_string().contains("finish")
+    });
     let events = recording.json("events.json");
     let now = answers(&owner);
     assert_eq!(lost(&events, &now), [] as [String; 0]);

@@ -395,13 +395,13 @@ fn the_status_of_a_stopped_node_shows_its_killed_import() {
     let mut command = osier(&folder.path());
     command.args(["import", "lobby", "-"]).stdin(Stdio::piped());
     let mut import = Background(command.spawn().unwrap());
-    // More than the pipe holds, so the command has begun to read.
+    // It opens the store only after it has read ahead, so that an export of the same node can feed it.
     import
         .0
         .stdin
         .as_mut()
         .unwrap()
-        .write_all(&vec![b'\n'; 2_000_000])
+        .write_all(format!("{:1000}\n", "").repeat(15_000).as_bytes())
         .unwrap();
     drop(import);
     assert!(ok(&folder.path(), &["status"]).contains("--give-up"));

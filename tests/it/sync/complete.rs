@@ -99,7 +99,7 @@ fn the_archive_at_home_is_complete_while_the_owner_is_away() {
         node.until_status(TOPIC, |status| {
             is_complete(status) && status["synced"]["away"][0]["node"] == away
         });
-        assert_eq!(for_nostr(node), (json!("complete"), true));
+        assert_eq!(for_nostr(node), (json!("away"), false));
         let status = node.ok(&["status"]);
         assert!(
             status.contains(&format!("away: {} since", &away[..8])),

@@ -24,7 +24,10 @@ pub(super) fn changes(log: &Log, node: NodeId) -> Vec<LostChange> {
         for (dropped, topic, message) in roster.proposed_retractions() {
             if own.iter().all(|record| record.hash() != dropped) {
                 changes.push(LostChange {
-                    text: retraction(topic, message),
+                    text: format!(
+                        "{}, by a device that may have had no right to",
+                        retraction(topic, message)
+                    ),
                     is_removal: false,
                 });
             }
