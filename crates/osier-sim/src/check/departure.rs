@@ -45,7 +45,7 @@ struct Knowledge {
     knows_departure: bool,
     /// When it last met an archive that it knew to have left.
     returned: Option<Time>,
-    /// When the archive's disk was last replaced while the observer was watching it.
+    /// When the archive's disk was last replaced while the observer was watching it, or before its operator gave it up.
     saw_replacement: Option<Time>,
     /// When the archive signed the latest checkpoint that the observer has got.
     last_heard: Time,
@@ -153,9 +153,14 @@ impl Departures {
     }
 
     /// A person gives up the disks that have been replaced so far.
-    pub(crate) fn declared(&mut self) {
+    pub(crate) fn declared(&mut self, observer: Observer) {
         for disk in &mut self.replaced_disks {
             disk.is_accounted_for = true;
+            // That outlasts a meeting with the archive's next disk.
+            self.knowledge
+                .entry((observer, disk.node))
+                .or_default()
+                .saw_replacement = Some(disk.at);
         }
     }
 
@@ -219,7 +224,7 @@ mod tests {
     fn a_declaration_excuses_no_later_disk() {
         let mut departures = Departures::default();
         departures.disk_replaced(1, 10, &[0], Vec::new());
-        departures.declared();
+        departures.declared((0, topic()));
         departures.disk_replaced(1, 20, &[0], Vec::new());
         assert!(departures.replaced_disks()[0].is_accounted_for);
         assert!(!departures.replaced_disks()[1].is_accounted_for);

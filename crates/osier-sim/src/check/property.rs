@@ -165,7 +165,7 @@ impl Checks {
             .filter(|hash| self.topic_of(hash) == Some(topic) && !self.has(node, topic, hash));
         let lacking: Vec<EntryHash> = lacking.copied().collect();
         self.truth.declared_lost.extend(lacking);
-        self.departures.declared();
+        self.departures.declared((node, topic));
         for archive in 0..self.lies.len() {
             self.departures.told((node, topic), archive);
         }
