@@ -26,6 +26,8 @@ pub enum OfferScope {
     SetAside,
     /// Its log too, because it was the sequencer.
     Everything,
+    /// What a light node has kept of its own entries, while it makes no audits (`LGT-17`).
+    Kept(NodeId),
 }
 
 /// Some entries of one author. The field order is the wire format.

@@ -37,10 +37,13 @@ impl OfferClient {
         let view = config.source.view(config.topic)?;
         let mut authors = BTreeSet::new();
         for author in view.quarantined_authors()? {
-            if view
-                .revoked(&author)?
-                .is_some_and(|revoked| revoked.discarded_at.is_none())
-            {
+            let is_offered = match scope {
+                OfferScope::Kept(me) => author == me,
+                OfferScope::SetAside | OfferScope::Everything => view
+                    .revoked(&author)?
+                    .is_some_and(|revoked| revoked.discarded_at.is_none()),
+            };
+            if is_offered {
                 authors.insert(author);
             }
         }

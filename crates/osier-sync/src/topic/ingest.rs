@@ -135,8 +135,8 @@ impl Topic {
             }
             // Anybody with the ticket can make an offer, also the revoked writer.
             Origin::Offered((client, _)) => {
-                let is_unlimited =
-                    self.closed.is_some() || self.access.grant(*client) == Some(true);
+                let is_unlimited = self.closed.is_some()
+                    || self.ticket.owner() == cx.me && self.access.grant(*client) == Some(true);
                 notes.extend(is_unlimited.then_some(Note::SetAside));
             }
             Origin::Edit(_, edit) => cache = Some(edit.clone()),

@@ -144,6 +144,7 @@ impl Topic {
             return;
         };
         light.outbox.cancel(cx);
+        self.offers.note_cache_ended();
         cx.budget.remove(cx.topic);
         self.timelines.unsubscribe_all(cx);
         for node in self.peers_where(|_, _| true) {
@@ -233,7 +234,7 @@ impl Topic {
         archives.into_iter().min_by_key(order)
     }
 
-    fn has_said_complete(&self, node: NodeId) -> bool {
+    pub(super) fn has_said_complete(&self, node: NodeId) -> bool {
         let presented = self
             .peers
             .get(&node)

@@ -1,5 +1,5 @@
 //! When a node offers what it has set aside to the *collector*: a sequencer (`CLO-15`), or the owner of a granted topic
-//! (`ENT-242`). A former sequencer offers all that it has.
+//! (`ENT-242`). A former sequencer offers all that it has. A light node that acts as a replay node offers an archive its own entries (`LGT-17`).
 
 use osier_core::{Duration, Instant, NodeId, RecordHash, RequestId, Role, StoreId, Writing};
 use osier_session::{ClientEnd, OfferScope, RefuseReason};
@@ -20,6 +20,13 @@ pub(super) struct Offers {
     changes: u64,
     /// One runs at a time.
     running: Option<(SessionKey, Occasion)>,
+    was_cache: bool,
+    of_cuts: Attempts,
+    of_kept: Attempts,
+}
+
+#[derive(Debug, Default)]
+struct Attempts {
     taken: Option<Occasion>,
     /// The last one that has failed, how often, and when to try it again.
     failed: Option<(Occasion, u32, Instant)>,
@@ -41,13 +48,33 @@ impl Offers {
         Self {
             changes: has_set_aside.into(),
             running: None,
-            taken: None,
-            failed: None,
+            was_cache: false,
+            of_cuts: Attempts::default(),
+            of_kept: Attempts::default(),
         }
     }
 
     pub(super) const fn has_set_aside(&self) -> bool {
         self.changes > 0
+    }
+
+    pub(super) const fn note_cache_ended(&mut self) {
+        self.was_cache = true;
+    }
+
+    const fn attempts(&mut self, scope: OfferScope) -> &mut Attempts {
+        match scope {
+            OfferScope::SetAside | OfferScope::Everything => &mut self.of_cuts,
+            OfferScope::Kept(_) => &mut self.of_kept,
+        }
+    }
+}
+
+impl Attempts {
+    /// `None` if the offer has been taken.
+    fn due_at(&self, occasion: Occasion, now: Instant) -> Option<Instant> {
+        let failed = self.failed.filter(|(last, ..)| *last == occasion);
+        (self.taken != Some(occasion)).then(|| failed.map_or(now, |(.., retry_at)| retry_at))
     }
 
     fn note_failure(&mut self, occasion: Occasion, pause_max: Duration, now: Instant) {
@@ -77,7 +104,7 @@ impl Topic {
             && self.access.has_revocations()
     }
 
-    fn occasion(&self, me: NodeId) -> Option<Occasion> {
+    fn occasion_of_cuts(&self, me: NodeId) -> Option<Occasion> {
         let (collector, scope, term) = match &self.closed {
             Some(closed) => closed.wanted_offer(me)?,
             None if self.revokes(self.ticket.owner()) => {
@@ -88,32 +115,53 @@ impl Topic {
         let peer = self.peers.get(&collector);
         let is_due = scope == OfferScope::Everything
             || self.offers.has_set_aside() && peer.is_some_and(|peer| peer.is_reached());
-        let presented = peer.and_then(|peer| peer.presented.as_ref());
+        (is_due && collector != me).then(|| self.occasion(collector, scope, term))
+    }
+
+    /// Each offer lists all kept entries, so it waits for a sign that an archive has lost some.
+    fn occasion_of_kept(&self, me: NodeId) -> Option<Occasion> {
+        if !self.offers.was_cache || self.is_whole() || self.own.last().is_none() {
+            return None;
+        }
+        let (archive, _) = self.peers.iter().find(|(node, peer)| {
+            peer.is_reached()
+                && peer.presented.is_some()
+                && self.confirms_entries(**node)
+                && self.may_offer_to(**node, me)
+                && (!self.has_said_complete(**node) || self.last_declaration().is_some())
+        })?;
+        Some(self.occasion(*archive, OfferScope::Kept(me), None))
+    }
+
+    fn occasion(&self, collector: NodeId, scope: OfferScope, term: Option<RecordHash>) -> Occasion {
+        let presented = self
+            .peers
+            .get(&collector)
+            .and_then(|peer| peer.presented.as_ref());
         let checkpoint = presented.map(|presented| &presented.heard.checkpoint);
-        (is_due && collector != me && !self.stopping).then(|| Occasion {
+        Occasion {
             collector,
             scope,
             term,
             run: checkpoint.map(|checkpoint| (checkpoint.store, checkpoint.run)),
             changes: self.offers.changes,
+        }
+    }
+
+    fn may_offer_to(&self, node: NodeId, me: NodeId) -> bool {
+        self.closed.as_ref().is_none_or(|closed| {
+            closed
+                .wanted_offer(me)
+                .is_some_and(|(collector, ..)| collector == node)
         })
     }
 
     /// A sequencer that was replaced meanwhile may have lost its access.
     fn end_outdated_offer(&mut self, cx: &mut Context<'_>) {
-        let Some(closed) = &self.closed else {
-            return;
-        };
-        let is_wanted_by = |node| {
-            closed
-                .wanted_offer(cx.me)
-                .is_some_and(|(collector, ..)| collector == node)
-        };
-        if let Some((key, _)) = self
-            .offers
-            .running
-            .take_if(|(_, occasion)| !is_wanted_by(occasion.collector))
+        if let Some((key, occasion)) = self.offers.running
+            && !self.may_offer_to(occasion.collector, cx.me)
         {
+            self.offers.running = None;
             cx.abandon_session(key);
         }
     }
@@ -121,18 +169,22 @@ impl Topic {
     /// Runs after every event.
     pub(super) fn make_offer(&mut self, cx: &mut Context<'_>) {
         self.end_outdated_offer(cx);
-        let Some(occasion) = self.occasion(cx.me) else {
-            return;
-        };
-        let offers = &mut self.offers;
-        if offers.running.is_some() || offers.taken == Some(occasion) {
+        if self.stopping || self.offers.running.is_some() {
             return;
         }
-        if let Some((_, _, retry_at)) = offers
-            .failed
-            .filter(|(last, _, at)| *last == occasion && cx.now < *at)
-        {
-            return cx.wake_at(TopicTimer::Offer, retry_at);
+        let occasions = [self.occasion_of_cuts(cx.me), self.occasion_of_kept(cx.me)];
+        let offers = &mut self.offers;
+        let due = occasions.into_iter().flatten().filter_map(|occasion| {
+            Some((
+                offers.attempts(occasion.scope).due_at(occasion, cx.now)?,
+                occasion,
+            ))
+        });
+        let Some((due_at, occasion)) = due.min_by_key(|(at, _)| *at) else {
+            return;
+        };
+        if cx.now < due_at {
+            return cx.wake_at(TopicTimer::Offer, due_at);
         }
 
         let key = cx.next_session(occasion.collector, Side::Offerer);
@@ -168,8 +220,9 @@ impl Topic {
             return;
         };
         cx.routes.forget_session(key);
+        let attempts = offers.attempts(occasion.scope);
         match event {
-            SessionEvent::ClientEnded(ClientEnd::Delivered) => offers.taken = Some(occasion),
+            SessionEvent::ClientEnded(ClientEnd::Delivered) => attempts.taken = Some(occasion),
             SessionEvent::ClientEnded(
                 ClientEnd::Cut { .. }
                 | ClientEnd::Refused {
@@ -177,9 +230,9 @@ impl Topic {
                     ..
                 },
             ) => {
-                offers.note_failure(occasion, OFFER_REPEAT_MAX, cx.now);
+                attempts.note_failure(occasion, OFFER_REPEAT_MAX, cx.now);
             }
-            _ => offers.note_failure(occasion, OFFER_RETRY_MAX, cx.now),
+            _ => attempts.note_failure(occasion, OFFER_RETRY_MAX, cx.now),
         }
     }
 }

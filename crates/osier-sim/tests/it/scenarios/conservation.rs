@@ -4,7 +4,7 @@ use osier_core::{Control, EntryHash, Role, testing::secret};
 use osier_session::Lsn;
 use osier_sim::{Action, NodeSpec, SEC, World};
 
-use super::support::{made, no_violation, publish_grant, running, write};
+use super::support::{entries, made, no_violation, publish_grant, running, write};
 
 const SERVER: usize = 0;
 const MEMBER: usize = 1;
@@ -330,4 +330,34 @@ fn a_light_node_keeps_its_writes_while_it_acts_as_a_replay_node() {
         .filter(|(author, _)| *author == world.node_id(MEMBER))
         .count();
     assert_eq!(logged + world.set_aside(MEMBER, 0).len(), 21);
+}
+
+/// `LGT-17`.
+#[test]
+fn a_light_node_returns_its_writes_while_it_acts_as_a_replay_node() {
+    for is_restored in [true, false] {
+        let mut world = running(&[NodeSpec::light(5)], |knobs| knobs.relays = 1);
+        publish_grant(&mut world, MEMBER, 100, Role::Replay);
+        world.run_for(10 * SEC);
+        world.act(&Action::BackUp { node: SERVER });
+        for _ in 0..30 {
+            write(&mut world, MEMBER, 1);
+        }
+        world.run_for(90 * SEC);
+        let before = entries(&world, SERVER);
+        assert!(world.set_aside(MEMBER, 0).len() > 10);
+
+        world.stop(MEMBER);
+        world.stop(SERVER);
+        if is_restored {
+            world.restore(SERVER);
+        } else {
+            world.roll_back(SERVER);
+        }
+        world.start(SERVER);
+        world.start(MEMBER);
+        world.run_for(90 * SEC);
+        no_violation(&world);
+        assert_eq!(entries(&world, SERVER), before);
+    }
 }

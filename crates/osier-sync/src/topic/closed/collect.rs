@@ -162,7 +162,9 @@ impl Topic {
         cx: &Context<'_>,
     ) -> Option<RefuseReason> {
         let is_busy = self.stopping || cx.routes.count(Side::Collector, None) >= OFFERS_SERVED_MAX;
-        if CAN_SEQUENCE && self.ticket.owner() == cx.me && !self.is_light() {
+        let collects =
+            self.ticket.owner() == cx.me || self.closed.is_none() && self.is_archive(cx.me);
+        if CAN_SEQUENCE && collects && !self.is_light() {
             return is_busy.then_some(RefuseReason::Overloaded);
         }
         let Some(log) = self
