@@ -59,6 +59,8 @@ pub struct SetAside {
     pub device: Hex,
     pub member: Hex,
     pub entries: u64,
+    /// How many of them would erase what the member's other devices wrote.
+    pub erases: u64,
     /// Whether an admin has declined them.
     pub dismissed: bool,
 }
@@ -304,6 +306,7 @@ impl SetAside {
             device: hex(set_aside.device),
             member: hex(set_aside.member),
             entries: set_aside.entries,
+            erases: set_aside.erases,
             dismissed: set_aside.is_dismissed,
         }
     }

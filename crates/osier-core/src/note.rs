@@ -58,6 +58,8 @@ pub enum Note {
     Spare(NodeId),
     /// An admin has retracted this entry in that roster.
     Retracted(EntryHash),
+    /// That record was dropped and is not repeated, so the text is wanted again (`CLO-9`).
+    Reinstated(EntryHash),
     /// For the control topic of a closed space.
     Roster(RosterStep),
 }
@@ -65,7 +67,10 @@ pub enum Note {
 impl Note {
     /// Whether it can add entries to the log, remove some, or erase their text.
     pub const fn changes_log(&self) -> bool {
-        matches!(self, Self::Access(..) | Self::Retracted(_))
+        matches!(
+            self,
+            Self::Access(..) | Self::Retracted(_) | Self::Reinstated(_)
+        )
     }
 }
 

@@ -160,6 +160,7 @@ impl TopicNotes {
             | Note::SetAside
             | Note::Spare(_)
             | Note::Retracted(_)
+            | Note::Reinstated(_)
             | Note::Roster(_) => {}
             Note::Runs(changes) => {
                 for (run, change) in changes {

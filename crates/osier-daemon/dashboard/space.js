@@ -134,12 +134,13 @@ function showSetAside(id, roster) {
  * @param {string} id @param {SetAside} setAside
  * @param {string} what @param {keyof DECISIONS} decision
  */
-function askToSettle(id, { topic, device, entries }, what, decision) {
+function askToSettle(id, { topic, device, entries, erases }, what, decision) {
   const { verb, done, effect } = DECISIONS[decision];
+  const warning = `That erases ${erases} of the messages and values of the member's other devices.`;
   ask({
     title: `${verb} ${what}?`,
     subject: device,
-    effect,
+    effect: decision === "take" && erases > 0 ? `${effect} ${warning}` : effect,
     verb,
     waiting: SERVER_WAIT,
     focus: at("space"),

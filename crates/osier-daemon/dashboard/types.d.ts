@@ -113,6 +113,7 @@ interface SetAside {
   device: string;
   member: string;
   entries: number;
+  erases: number;
   dismissed: boolean;
 }
 

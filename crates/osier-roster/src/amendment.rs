@@ -61,4 +61,6 @@ pub struct Beyond {
     pub entries: u64,
     /// The cut if an admin takes them.
     pub cut: Cut,
+    /// How many of them retract an entry of another device.
+    pub erases: u64,
 }

@@ -3,7 +3,7 @@
 use std::num::NonZeroU32;
 
 use osier_core::{LinkKey, Role};
-use osier_roster::{Change, Handover, Readers, Writers};
+use osier_roster::{Beyond, Change, Handover, Readers, Writers};
 use osier_session::{Lsn, is_message};
 use osier_sync::{Input, RosterCommand, change_to_add_archive};
 
@@ -145,7 +145,7 @@ impl World {
             .member_of(self.node_id(target))
             .unwrap_or(roster.owner());
         let topic = self.topic(number);
-        if let Some((device, entries, _)) = roster.set_aside(topic).next()
+        if let Some((device, &Beyond { entries, .. }, _)) = roster.set_aside(topic).next()
             && self.rng.people.chance(50)
         {
             let takes = self.rng.people.chance(70);

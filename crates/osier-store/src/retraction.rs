@@ -302,6 +302,25 @@ fn apply(topic: &mut TopicTxn<'_, '_>, target: EntryHash, signer: NodeId) -> Res
     Ok(())
 }
 
+/// Lists as missing what a record of the roster has erased, unless another record removes it too.
+fn reinstate(topic: &mut TopicTxn<'_, '_>, target: EntryHash) -> Result<()> {
+    let no = topic.no;
+    for lsn in topic.tables.named_by(no, (target, NodeId::NOBODY))? {
+        if let Some(stub) = topic.tables.stub_at(no, lsn)? {
+            let items: Vec<u16> = stub.gone.into_keys().collect();
+            missing_text::set(topic.tables, no, lsn, &items)?;
+            due::add(topic, lsn)?;
+            continue;
+        }
+        let entry = log::trusted(topic.tables.entry_at(no, lsn)?)?;
+        if !topic.tables.is_retracted(no, &entry)? {
+            missing_text::note(topic.tables, no, lsn, &entry)?;
+            value::index(topic.tables, no, lsn, &entry)?;
+        }
+    }
+    Ok(())
+}
+
 /// Takes what a retraction removes off the list of an entry's missing items.
 pub(crate) fn excuse_text(
     tables: &mut Tables<'_>,

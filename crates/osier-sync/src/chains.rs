@@ -75,10 +75,30 @@ impl<'a> Held<'a> {
 
     /// The author's own entry that this one retracts, if it is held.
     pub(crate) fn retracted_by(&self, place: Tip) -> Result<Option<Tip>, ViewError> {
+        Ok(self
+            .target_of(place)?
+            .and_then(|target| self.place_of(target)))
+    }
+
+    /// How many of these entries retract something else than a held entry of their author.
+    pub(crate) fn foreign_retractions(&self, places: &[Tip]) -> Result<u64, ViewError> {
+        let mut count = 0;
+        for place in places {
+            if self
+                .target_of(*place)?
+                .is_some_and(|target| self.place_of(target).is_none())
+            {
+                count += 1;
+            }
+        }
+        Ok(count)
+    }
+
+    fn target_of(&self, place: Tip) -> Result<Option<EntryHash>, ViewError> {
         let record = self
             .entry(place)?
             .and_then(|entry| Retraction::of(&entry.trust_stored()));
-        Ok(record.and_then(|record| self.place_of(record.target())))
+        Ok(record.map(|record| record.target()))
     }
 
     /// An entry and its predecessors, up to the first that is missing.

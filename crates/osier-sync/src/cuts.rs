@@ -131,11 +131,13 @@ impl Review {
         }
 
         let revised = cut_of(spans);
-        let uncounted = held
+        let uncounted: Vec<Tip> = held
             .places()
-            .filter(|(seq, hash)| !counted.contains(hash) || !revised.covers(*seq, *hash));
+            .filter(|(seq, hash)| !counted.contains(hash) || !revised.covers(*seq, *hash))
+            .collect();
         let beyond = Beyond {
-            entries: uncounted.count() as u64,
+            entries: uncounted.len() as u64,
+            erases: held.foreign_retractions(&uncounted)?,
             cut: cut_of(held.spans_from(held.places().chain(cut.tips()))?.0),
         };
         let is_worth_taking = beyond.entries > 0 && beyond.cut != revised;
@@ -146,8 +148,10 @@ impl Review {
 /// Leaves all that is held to the admins.
 fn all_beyond(held: &Held<'_>) -> Result<Option<Beyond>, ViewError> {
     let (spans, _) = held.spans_from(held.places())?;
+    let places: Vec<Tip> = held.places().collect();
     let beyond = Beyond {
-        entries: held.places().count() as u64,
+        entries: places.len() as u64,
+        erases: held.foreign_retractions(&places)?,
         cut: Cut::new(spans, CUT_SPANS_MAX),
     };
     Ok((beyond.entries > 0).then_some(beyond))

@@ -250,6 +250,7 @@ class SetAside(TypedDict):
     device: Hex
     dismissed: bool
     entries: int
+    erases: int
     member: Hex
     topic: Hex
 

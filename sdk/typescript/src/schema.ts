@@ -875,6 +875,11 @@ export interface components {
             dismissed: boolean;
             /** Format: int64 */
             entries: number;
+            /**
+             * Format: int64
+             * @description How many of them would erase what the member's other devices wrote.
+             */
+            erases: number;
             member: components["schemas"]["Hex"];
             topic: components["schemas"]["Hex"];
         };

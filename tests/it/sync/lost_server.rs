@@ -189,6 +189,48 @@ fn a_removal_undoes_no_retraction() {
     });
 }
 
+/// CLO-16.
+#[test]
+fn an_admin_is_told_what_taking_would_erase() {
+    let club = Club::found();
+    let (peer, phone) = (club.admit(), Node::start());
+    phone.ok(&[
+        "space",
+        "join",
+        club.owner.ok(&["space", "device-link", "club"]).trim(),
+    ]);
+    let message = club.owner.ok(&["publish", TOPIC, "--text", "minutes"]);
+    wait_until("it has spread", || {
+        has(&phone, "minutes") && has(&peer, "minutes")
+    });
+    let away = [club.server.stop(), club.owner.stop()];
+    phone.ok(&["retract", TOPIC, message.split_whitespace().last().unwrap()]);
+    wait_until("the peer has erased it", || !has(&peer, "minutes"));
+    let holders = [phone.stop(), peer.stop()];
+
+    let [_server, owner] = away.map(Node::start_in);
+    owner.ok(&["space", "keep-devices", "club"]);
+    let [phone, _peer] = holders.map(Node::start_in);
+    wait_until("the owner is told", || {
+        roster(&owner)["set_aside"][0]["erases"] == 1
+    });
+    assert!(owner.ok(&["status"]).contains("Taking them erases 1 of"));
+    assert!(has(&owner, "minutes"));
+
+    wait_until("the phone knows", || {
+        roster(&phone)["membership"] == "removed"
+    });
+    let said = phone.ok(&[
+        "space",
+        "join",
+        owner.ok(&["space", "ticket", "club"]).trim(),
+    ]);
+    assert!(
+        said.contains("removed") && !said.contains("joined"),
+        "{said}"
+    );
+}
+
 /// CMP-228, STO-231.
 #[test]
 fn a_removed_author_keeps_what_was_not_delivered() {

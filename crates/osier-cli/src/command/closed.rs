@@ -12,7 +12,7 @@ use osier_api::{
 
 pub(super) use self::{
     link::{advise_saving, is_device, note_unused_invite, read_secret},
-    notice::notices,
+    notice::{exclusion, notices},
 };
 use super::{Context, space};
 use crate::{

@@ -155,11 +155,14 @@ fn join(context: &Context, request: &AddSpace) -> Result {
     let out = context.out;
     let needless = link.as_ref().filter(|link| closed::is_device(&node, link));
     let space: Space = node.post("/v1/spaces", request)?;
-    let text = format!(
-        "joined space {} as {}",
-        title(&space),
-        space.role.joined_as(space.light)
-    );
+    let text = match closed::exclusion(&node, &space) {
+        Some(why) => format!("took the addresses of space {}. {why}", title(&space)),
+        None => format!(
+            "joined space {} as {}",
+            title(&space),
+            space.role.joined_as(space.light)
+        ),
+    };
     out.print(&space, text)?;
     if let Some(link) = needless {
         closed::note_unused_invite(context, &node, link);

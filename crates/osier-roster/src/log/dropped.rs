@@ -11,6 +11,7 @@ use crate::{
     amendment::Amendment,
     change::Change,
     record::{Body, Record},
+    request::Request,
     roster::Topic,
 };
 
@@ -93,6 +94,29 @@ impl Log {
         // A node that has had a removal waits for its suspension, also if that finds nothing left to suspend.
         let is_awaited = self.losses.iter().any(|loss| loss.is_unsettled(dropped));
         is_repeated && !is_awaited || roster.has_answered(dropped.hash())
+    }
+
+    /// The messages whose text `node` must fetch again if it has erased them for a dropped record (`CLO-9`).
+    ///
+    /// A member waits for the owner's decision. An archive does not, because it may become the only one before that.
+    pub fn reinstated(&self, topic: TopicId, node: NodeId) -> BTreeSet<EntryHash> {
+        let roster = self.roster();
+        let is_archive = roster.archives().contains_key(&node);
+        let mut messages = BTreeSet::new();
+        for (dropped, of, message) in roster.unrepeated_retractions() {
+            if of == topic && (is_archive || roster.has_settled(dropped)) {
+                messages.insert(message);
+            }
+        }
+        // An admin may have repeated one, in a record that is yet to be carried.
+        for record in self.losses.iter().flat_map(super::Loss::records) {
+            if let Some(Change::Retract { message, .. }) = record.request().map(Request::change)
+                && !roster.has_proposal(record.hash())
+            {
+                messages.remove(message);
+            }
+        }
+        messages
     }
 
     /// Whether a node may hand over its entries as a former sequencer. One that was removed as a device may be in a thief's

@@ -272,10 +272,10 @@ impl Roster {
         takes: bool,
     ) -> Result<(), Refusal> {
         match self.set_aside(topic).find(|(of, ..)| *of == device) {
-            Some((_, count, is_dismissed)) if count == entries => {
+            Some((_, beyond, is_dismissed)) if beyond.entries == entries => {
                 require_effect(takes || !is_dismissed)
             }
-            Some((_, count, _)) => Err(Refusal::SetAsideChanged(count)),
+            Some((_, beyond, _)) => Err(Refusal::SetAsideChanged(beyond.entries)),
             None => Err(Refusal::NoEffect),
         }
     }
@@ -295,17 +295,17 @@ impl Roster {
 
 /// What applications see.
 impl Roster {
-    /// Each device with entries beyond its cut, their number, and whether an admin has dismissed them.
-    pub fn set_aside(&self, topic: TopicId) -> impl Iterator<Item = (NodeId, u64, bool)> {
+    /// Each device with entries beyond its cut, those entries, and whether an admin has dismissed them.
+    pub fn set_aside(&self, topic: TopicId) -> impl Iterator<Item = (NodeId, &Beyond, bool)> {
         let ended = self
             .topics
             .get(&topic)
             .into_iter()
             .flat_map(|listed| &listed.ended);
         ended.filter_map(move |(device, ended)| {
-            let entries = ended.beyond.as_ref()?.entries;
+            let beyond = ended.beyond.as_ref()?;
             let has_cut = self.write_access(topic, *device) != WriteAccess::All;
-            has_cut.then_some((*device, entries, ended.beyond == ended.dismissed))
+            has_cut.then_some((*device, beyond, ended.beyond == ended.dismissed))
         })
     }
 

@@ -103,12 +103,20 @@ impl Roster {
 
     /// The retractions that no admin has repeated, and whose loss the owner has not accepted. Each has its dropped record.
     pub fn proposed_retractions(&self) -> impl Iterator<Item = (RecordHash, TopicId, EntryHash)> {
+        self.unrepeated_retractions()
+            .filter(|(dropped, ..)| !self.has_settled(*dropped))
+    }
+
+    /// The same, with those whose loss the owner has accepted.
+    pub(crate) fn unrepeated_retractions(
+        &self,
+    ) -> impl Iterator<Item = (RecordHash, TopicId, EntryHash)> {
         self.proposals.iter().filter_map(|(dropped, proposal)| {
             let Proposal::Retraction { topic, message } = *proposal else {
                 return None;
             };
-            let is_open = self.lacks_retraction(topic, message) && !self.has_settled(*dropped);
-            is_open.then_some((*dropped, topic, message))
+            self.lacks_retraction(topic, message)
+                .then_some((*dropped, topic, message))
         })
     }
 

@@ -77,7 +77,10 @@ impl World {
         self.note_signed(index, &output);
         self.apply_flaw(&mut output);
         match output {
-            Output::Commit(commit) => self.commit(index, commit),
+            Output::Commit(commit) => {
+                self.note_reinstated(index, &commit);
+                self.commit(index, commit);
+            }
             Output::OpenSession(open) => self.open_session(index, Box::new(open)),
             Output::AdmitSession(grant) => self.grant_session(index, grant),
             Output::ReadBucket(request) => self.read_bucket(index, &request),

@@ -1,8 +1,8 @@
 //! Retracts messages, and checks that their text leaves every node (`RET-5`, `VAL-5`).
 
-use osier_core::{EntryHash, Kind, Retraction};
+use osier_core::{EntryHash, Kind, Note, Retraction};
 use osier_session::Lsn;
-use osier_sync::CommandId;
+use osier_sync::{CommandId, Commit};
 
 use super::World;
 use crate::{
@@ -39,6 +39,21 @@ impl World {
         });
         if let Some(target) = log.values().nth_back(choice % log.len().max(1)) {
             self.retract(node, topic, target.hash());
+        }
+    }
+
+    /// An entry whose text returns moves in the log, like one that has arrived without it (`CLO-9`).
+    pub(super) fn note_reinstated(&mut self, node: NodeIndex, commit: &Commit) {
+        for note in &commit.notes {
+            let Note::Reinstated(message) = note else {
+                continue;
+            };
+            let view = self.nodes[node].storage.view(commit.topic);
+            for entry in read_log(&*view, Lsn::START).values() {
+                if Retraction::targets_for(entry).any(|(target, _)| target == *message) {
+                    self.checks.textless.insert((node, entry.hash()));
+                }
+            }
         }
     }
 

@@ -108,14 +108,17 @@ impl<T: Transaction> TableSet<T> {
     }
 }
 
-/// Lists and applies the retractions among a batch's notes.
+/// Applies the retractions among a batch's notes, and takes back those that have ended.
 pub(crate) fn apply_roster(topic: &mut TopicTxn<'_, '_>, notes: &[Note]) -> Result<()> {
     for note in notes {
-        let Note::Retracted(target) = note else {
+        let (Note::Retracted(target) | Note::Reinstated(target)) = note else {
             continue;
         };
         let key = key::retraction(topic.no, target, &NodeId::NOBODY, IN_ROSTER);
-        if topic.tables.retraction.insert(&key, ())?.is_none() {
+        if matches!(note, Note::Reinstated(_)) {
+            topic.tables.retraction.remove(&key)?;
+            super::reinstate(topic, *target)?;
+        } else if topic.tables.retraction.insert(&key, ())?.is_none() {
             super::apply(topic, *target, NodeId::NOBODY)?;
         }
     }

@@ -118,6 +118,7 @@ pub(crate) fn encode(batch: &Batch, deferred: bool) -> Option<Vec<u8>> {
                 | Note::SetAside
                 | Note::Spare(_)
                 | Note::Retracted(_)
+                | Note::Reinstated(_)
                 | Note::Roster(_) => return None,
             };
             payload.notes.push((topic, row));

@@ -148,7 +148,7 @@ impl Topic {
                     .roster()
                     .set_aside(self.id())
                     .filter(|(.., is_dismissed)| !is_dismissed)
-                    .fold(0, |sum, (_, entries, _)| entries.saturating_add(sum)),
+                    .fold(0, |sum, (_, beyond, _)| beyond.entries.saturating_add(sum)),
                 lost_before: self.lost_before(log.roster()),
             }
         }))

@@ -76,12 +76,13 @@ fn set_aside(out: Output, roster: &Roster) -> String {
                 listed.device.short().to_owned(),
                 listed.member.short().to_owned(),
                 state.to_owned(),
+                listed.erases.to_string(),
             ],
         )
     });
     table::render(
         out,
-        ["set aside", "topic", "device", "member", "state"],
+        ["set aside", "topic", "device", "member", "state", "erases"],
         rows,
     )
 }

@@ -1,6 +1,6 @@
 //! What `osier status` says of a closed space. Its history can be complete although nobody can write or be removed.
 
-use osier_api::{Hex, Roster, RosterHalt, RosterRole, Topic};
+use osier_api::{Hex, Membership, Roster, RosterHalt, RosterRole, Space, Topic};
 
 use crate::{
     client::Client,
@@ -38,6 +38,14 @@ pub(in crate::command) fn notices(node: &Client, control: &Topic) -> Vec<String>
         notices.push(format!("{name}: {}", one_line(&control.status.text)));
     }
     notices
+}
+
+/// Why this node gets nothing of a space, if it has been removed from it.
+pub(in crate::command) fn exclusion(node: &Client, space: &Space) -> Option<String> {
+    let roster: Roster = node
+        .get(&(space::path(space.id.as_str()) + "/roster"))
+        .ok()?;
+    (roster.membership == Membership::Removed).then(|| one_line(&roster.text))
 }
 
 /// What a lost server has left behind. Only those who can act are told how.
@@ -88,7 +96,13 @@ pub(super) fn of_roster(space: &str, roster: &Roster) -> Vec<String> {
             .find(|topic| topic.id == listed.topic)
             .map_or("", |topic| &topic.name);
         let (topic, device, count) = (listed.topic.short(), listed.device.short(), listed.entries);
-        notices.push(format!("Messages of the device {device} in {topic_name:?} are not shown: its access has ended, or was lost with a server. Edits and retractions may be among them. If you trust them, run `osier space settle {space} {topic} {device} --take {count}`."));
+        let erases = match listed.erases {
+            0 => String::new(),
+            count => format!(
+                " Taking them erases {count} of the messages and values that its member's other devices wrote."
+            ),
+        };
+        notices.push(format!("Messages of the device {device} in {topic_name:?} are not shown: its access has ended, or was lost with a server. Edits may be among them.{erases} If you trust them, run `osier space settle {space} {topic} {device} --take {count}`."));
     }
     if let Some(nodes) = list(roster.outdated.iter().map(Hex::short)) {
         notices.push(format!(

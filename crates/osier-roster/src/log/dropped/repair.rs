@@ -191,7 +191,8 @@ impl Repair<'_> {
         }
     }
 
-    /// An honest server that was cut off goes on taking a thief's requests. If its clock is wrong, an admin only has to repeat one.
+    /// An honest server that was cut off goes on taking a thief's requests. The clocks only hold a retraction back: if that
+    /// server's is behind, the removal takes effect so much later.
     fn retracts_after_removal(&self, request: &Request, asked: Timestamp) -> bool {
         let roster = &self.chain.roster;
         let signer = request.signer();

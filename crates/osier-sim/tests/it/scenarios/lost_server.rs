@@ -1,9 +1,11 @@
 //! A closed space whose server is put back from a copy or replaced.
 
+mod retraction;
+
 use osier_core::{EntryHash, MemberId, Role, Timestamp};
 use osier_roster::{Change, Grant, Halt, NewTopic, Readers, Roster, Writers};
 use osier_session::Lsn;
-use osier_sim::{Action, NodeSpec, Person, SEC, World};
+use osier_sim::{Action, Knobs, NodeSpec, Person, SEC, World};
 use osier_status::NextStep;
 
 use super::support::{entries, no_violation, running, write};
@@ -17,6 +19,10 @@ const SPARE: usize = 3;
 const NEWCOMER: usize = 4;
 
 fn club(witness: NodeSpec) -> World {
+    club_with(witness, |_| {})
+}
+
+fn club_with(witness: NodeSpec, set: impl Fn(&mut Knobs)) -> World {
     let spare = NodeSpec {
         person: Person::SameAs(SERVER),
         ..NodeSpec::archive()
@@ -27,6 +33,7 @@ fn club(witness: NodeSpec) -> World {
     };
     let mut world = running(&[NodeSpec::peer(), witness, spare, newcomer], |knobs| {
         knobs.closed = 1;
+        set(knobs);
     });
     world.stop(SPARE);
     world.act(&Action::BackUp { node: SERVER });
@@ -78,7 +85,7 @@ fn first_message(world: &World) -> EntryHash {
 fn left_to_admins(world: &World, node: usize) -> u64 {
     roster(world, node)
         .set_aside(world.topic(0))
-        .map(|(_, count, _)| count)
+        .map(|(_, beyond, _)| beyond.entries)
         .sum()
 }
 
@@ -206,72 +213,6 @@ fn a_removal_keeps_what_follows_a_gap_and_the_gap_fills_by_itself() {
         [21, 21]
     );
     assert!(lost_before(&world, phone).is_some());
-}
-
-/// `CLO-16`.
-#[test]
-fn a_retraction_counts_beyond_its_authors_cut_and_brings_nothing_with_it() {
-    let mut world = club(NodeSpec::peer());
-    write(&mut world, AUTHOR, 1);
-    let password = first_message(&world);
-    world.stop(SERVER);
-    write(&mut world, AUTHOR, 2);
-    world.retract(AUTHOR, 0, password);
-    world.run_for(30 * SEC);
-    stop_all(&mut world);
-    world.start(SERVER);
-    world.remove_member(AUTHOR);
-    bring_back(&mut world, WITNESS);
-    bring_back(&mut world, SPARE);
-    for node in [SERVER, WITNESS, SPARE] {
-        assert!(!world.has_text(node, world.topic(0), &password));
-        assert_eq!(
-            (entries(&world, node), left_to_admins(&world, node)),
-            (2, 2)
-        );
-    }
-}
-
-/// `ROS-23`.
-#[test]
-fn an_admins_retraction_outlives_its_server() {
-    let mut world = club(NodeSpec::peer());
-    write(&mut world, AUTHOR, 1);
-    world.act(&Action::BackUp { node: SERVER });
-    let (topic, message) = (world.topic(0), first_message(&world));
-    world.change_roster(SERVER, Change::Retract { topic, message });
-    world.run_for(SEC);
-    roll_back(&mut world);
-    assert!(world.replace_server(SERVER, SERVER));
-    assert!(world.has_text(SERVER, topic, &message));
-    bring_back(&mut world, WITNESS);
-    assert!(!world.has_text(SERVER, topic, &message));
-}
-
-/// `ROS-23`.
-#[test]
-fn a_lost_retraction_outlives_its_admin() {
-    for is_appointment_lost in [false, true] {
-        let mut world = club(NodeSpec::peer());
-        write(&mut world, SERVER, 1);
-        world.act(&Action::BackUp { node: SERVER });
-        world.change_roster(
-            SERVER,
-            Change::AddAdmin(MemberId::from_bytes(*world.node_id(AUTHOR).as_bytes())),
-        );
-        if !is_appointment_lost {
-            world.act(&Action::BackUp { node: SERVER });
-        }
-        let (topic, message) = (world.topic(0), first_message(&world));
-        world.change_roster(AUTHOR, Change::Retract { topic, message });
-        world.run_for(SEC);
-        roll_back(&mut world);
-        assert!(world.replace_server(SERVER, SERVER));
-        world.remove_member(AUTHOR);
-        assert!(world.has_text(SERVER, topic, &message));
-        bring_back(&mut world, WITNESS);
-        assert!(!world.has_text(SERVER, topic, &message));
-    }
 }
 
 /// `ROS-23`.

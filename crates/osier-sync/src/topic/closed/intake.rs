@@ -80,7 +80,7 @@ impl Intake {
     }
 
     /// What the store lacks of a roster.
-    fn due_notes(&self, topic: TopicId, log: &Log) -> Vec<Note> {
+    fn due_notes(&self, topic: TopicId, log: &Log, me: NodeId) -> Vec<Note> {
         // A removed topic has no cuts any more. What this node has of it stays as it is.
         let Some(listed) = log.roster().topics().get(&topic) else {
             return Vec::new();
@@ -94,6 +94,11 @@ impl Intake {
         }
         let retracted = listed.retracted.difference(&self.retracted);
         notes.extend(retracted.copied().map(Note::Retracted));
+        for message in log.reinstated(topic, me) {
+            if self.retracted.contains(&message) {
+                notes.push(Note::Reinstated(message));
+            }
+        }
         notes
     }
 
@@ -136,7 +141,7 @@ impl Topic {
             return screening;
         };
         if let (Origin::Roster, Some(log)) = (origin, &closed.log) {
-            screening.notes = closed.intake.due_notes(topic, log);
+            screening.notes = closed.intake.due_notes(topic, log, me);
         }
         // The Nostr relay indexes every entry of that kind, and would serve it (`CLO-6`).
         let events = entries.extract_if(.., |entry| entry.header().kind() == Kind::NOSTR);
@@ -220,7 +225,7 @@ impl Topic {
         let Some(log) = &closed.log else {
             return;
         };
-        if closed.intake.due_notes(cx.topic, log).is_empty() {
+        if closed.intake.due_notes(cx.topic, log, cx.me).is_empty() {
             closed.intake.applied = Some(Arc::clone(log));
             closed.intake.has_failed = false;
         } else {
@@ -236,12 +241,14 @@ impl Topic {
         let Some(closed) = self.closed.as_mut().filter(|_| !notes.is_empty()) else {
             return;
         };
+        let mut wants_text = false;
         for note in notes {
             match note {
                 Note::Access(author, access) => {
                     _ = closed.intake.access.insert(author, Some(access));
                 }
                 Note::Retracted(entry) => _ = closed.intake.retracted.insert(entry),
+                Note::Reinstated(entry) => wants_text |= closed.intake.retracted.remove(&entry),
                 _ => {}
             }
         }
@@ -252,6 +259,9 @@ impl Topic {
             .is_some_and(|(applied, log)| Arc::ptr_eq(applied, log))
         {
             self.apply_roster(cx);
+        }
+        if wants_text {
+            self.on_text_lost(self.held.missing_text, cx);
         }
     }
 

@@ -66,6 +66,8 @@ pub struct SetAside {
     pub member: MemberId,
     /// How many there are.
     pub entries: u64,
+    /// How many of them are retractions, which would erase what the member's other devices wrote.
+    pub erases: u64,
     /// Whether an admin has declined them.
     pub is_dismissed: bool,
 }
@@ -261,12 +263,13 @@ impl SetAside {
     fn all(roster: &osier_roster::Roster) -> Vec<Self> {
         let mut all = Vec::new();
         for &topic in roster.topics().keys() {
-            for (device, entries, is_dismissed) in roster.set_aside(topic) {
+            for (device, beyond, is_dismissed) in roster.set_aside(topic) {
                 all.extend(roster.author_of(device).map(|member| Self {
                     topic,
                     device,
                     member,
-                    entries,
+                    entries: beyond.entries,
+                    erases: beyond.erases,
                     is_dismissed,
                 }));
             }

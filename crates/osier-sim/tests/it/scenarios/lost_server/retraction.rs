@@ -1,0 +1,134 @@
+//! Retractions that a server has missed or lost.
+
+use osier_core::MemberId;
+use osier_roster::Change;
+use osier_sim::{Action, NodeSpec, SEC};
+
+use super::{
+    AUTHOR, SERVER, SPARE, WITNESS, bring_back, club, club_with, first_message, left_to_admins,
+    removal, replace, roll_back, roster, stop_all,
+};
+use crate::scenarios::support::{entries, no_violation, write};
+
+/// `CLO-16`.
+#[test]
+fn a_retraction_counts_beyond_its_authors_cut_and_brings_nothing_with_it() {
+    let mut world = club(NodeSpec::peer());
+    write(&mut world, AUTHOR, 1);
+    let password = first_message(&world);
+    world.stop(SERVER);
+    write(&mut world, AUTHOR, 2);
+    world.retract(AUTHOR, 0, password);
+    world.run_for(30 * SEC);
+    stop_all(&mut world);
+    world.start(SERVER);
+    world.remove_member(AUTHOR);
+    bring_back(&mut world, WITNESS);
+    bring_back(&mut world, SPARE);
+    for node in [SERVER, WITNESS, SPARE] {
+        assert!(!world.has_text(node, world.topic(0), &password));
+        assert_eq!(
+            (entries(&world, node), left_to_admins(&world, node)),
+            (2, 2)
+        );
+    }
+}
+
+/// `ROS-23`.
+#[test]
+fn an_admins_retraction_outlives_its_server() {
+    let mut world = club(NodeSpec::peer());
+    write(&mut world, AUTHOR, 1);
+    world.act(&Action::BackUp { node: SERVER });
+    let (topic, message) = (world.topic(0), first_message(&world));
+    world.change_roster(SERVER, Change::Retract { topic, message });
+    world.run_for(SEC);
+    roll_back(&mut world);
+    assert!(world.replace_server(SERVER, SERVER));
+    assert!(world.has_text(SERVER, topic, &message));
+    bring_back(&mut world, WITNESS);
+    assert!(!world.has_text(SERVER, topic, &message));
+}
+
+/// `ROS-23`.
+#[test]
+fn a_lost_retraction_outlives_its_admin() {
+    for is_appointment_lost in [false, true] {
+        let mut world = club(NodeSpec::peer());
+        write(&mut world, SERVER, 1);
+        world.act(&Action::BackUp { node: SERVER });
+        world.change_roster(
+            SERVER,
+            Change::AddAdmin(MemberId::from_bytes(*world.node_id(AUTHOR).as_bytes())),
+        );
+        if !is_appointment_lost {
+            world.act(&Action::BackUp { node: SERVER });
+        }
+        let (topic, message) = (world.topic(0), first_message(&world));
+        world.change_roster(AUTHOR, Change::Retract { topic, message });
+        world.run_for(SEC);
+        roll_back(&mut world);
+        assert!(world.replace_server(SERVER, SERVER));
+        world.remove_member(AUTHOR);
+        assert!(world.has_text(SERVER, topic, &message));
+        bring_back(&mut world, WITNESS);
+        assert!(!world.has_text(SERVER, topic, &message));
+    }
+}
+
+/// `CLO-9`. The old server is cut off, and does not know that the author has been removed.
+#[test]
+fn text_returns_where_a_retraction_was_applied_that_the_owner_has_rejected() {
+    for (witness, moves_back_first, offloads) in [
+        (NodeSpec::peer(), true, false),
+        (NodeSpec::light(10), false, false),
+        (NodeSpec::replay(10), true, true),
+    ] {
+        let mut world = club_with(witness, |knobs| {
+            if offloads {
+                (knobs.buckets, knobs.offloads) = (1, 2);
+            }
+        });
+        world.change_roster(
+            SERVER,
+            Change::AddAdmin(MemberId::from_bytes(*world.node_id(AUTHOR).as_bytes())),
+        );
+        write(&mut world, WITNESS, 8);
+        let (topic, message) = (world.topic(0), first_message(&world));
+        if offloads {
+            world.upload(SERVER);
+        }
+        bring_back(&mut world, SPARE);
+        replace(&mut world);
+        world.change_roster(SPARE, removal(&world, AUTHOR));
+        world.stop(SPARE);
+        for node in [SERVER, WITNESS, AUTHOR] {
+            bring_back(&mut world, node);
+        }
+        world.change_roster(AUTHOR, Change::Retract { topic, message });
+        world.run_for(SEC);
+        world.stop(AUTHOR);
+        bring_back(&mut world, SPARE);
+
+        if moves_back_first {
+            world.move_space(SPARE, SERVER);
+            world.run_for(60 * SEC);
+            world.stop(SPARE);
+            assert_eq!(world.sequencer(), Some(SERVER));
+        }
+        assert!(!world.has_text(WITNESS, topic, &message));
+        let proposed = roster(&world, SERVER)
+            .proposed_retractions()
+            .map(|(record, ..)| record)
+            .collect();
+        world
+            .try_change(SERVER, Change::AcceptLoss(proposed))
+            .unwrap();
+        world.run_for(60 * SEC);
+        no_violation(&world);
+        assert_eq!(
+            [SERVER, WITNESS].map(|node| world.has_text(node, topic, &message)),
+            [true, true]
+        );
+    }
+}
