@@ -58,7 +58,8 @@ pub struct Connection {
     held_sessions: BTreeMap<SubscriptionId, (Filter, Vec<u8>)>,
     last_generation: Generation,
     // Open `REQ`s, by generation and by the client's id.
-    subscriptions: BTreeMap<Generation, Subscription>,
+    // Boxed, because a map with one element has room for eleven.
+    subscriptions: BTreeMap<Generation, Box<Subscription>>,
     by_id: BTreeMap<SubscriptionId, Generation>,
     // Gated `REQ`s that wait for `AUTH`. `None` once the grace period is over.
     deferred: Option<BTreeMap<SubscriptionId, Deferred>>,

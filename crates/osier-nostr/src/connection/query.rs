@@ -158,7 +158,8 @@ impl Connection {
                 withheld,
             }),
         };
-        self.subscriptions.insert(generation, subscription);
+        self.subscriptions
+            .insert(generation, Box::new(subscription));
         self.by_id.insert(id, generation);
         // Subscribing comes before the snapshot, so no event falls between the two. One that is in
         // both is recognised by its commit, in `live`.

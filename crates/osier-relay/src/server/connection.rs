@@ -122,7 +122,11 @@ impl Connection {
         self.silence = delay.map(|ms| Box::pin(sleep(Duration::from_millis(ms))));
         let reason = self.serve().await;
         // A client may disconnect without waiting for `OK`. Its events still count.
-        let _ = tokio::time::timeout(limit::CLOSE_TIMEOUT, self.finish_verifying()).await;
+        let _ = Box::pin(tokio::time::timeout(
+            limit::CLOSE_TIMEOUT,
+            self.finish_verifying(),
+        ))
+        .await;
         self.handle_input(Input::Gone);
         self.execute_outputs();
         self.relay.hub.unregister(self.handle.id);
@@ -500,10 +504,10 @@ impl Connection {
     }
 
     fn finish_request(&mut self, generation: Generation) {
-        self.shortfalls.remove(&generation);
-        self.scans.remove(&generation);
-        self.sessions.remove(&generation);
-        self.guards.remove(&generation);
+        remove_and_shrink(&mut self.shortfalls, generation);
+        remove_and_shrink(&mut self.scans, generation);
+        remove_and_shrink(&mut self.sessions, generation);
+        remove_and_shrink(&mut self.guards, generation);
         self.handle.want_ticks(!self.guards.is_empty());
     }
 
@@ -520,6 +524,14 @@ impl Connection {
             self.relay.hub.unsubscribe(self.machine.key(generation));
         }
         self.finish_request(generation);
+    }
+}
+
+/// An emptied map would keep its last node for as long as the connection is idle.
+fn remove_and_shrink<T>(all: &mut BTreeMap<Generation, T>, generation: Generation) {
+    all.remove(&generation);
+    if all.is_empty() {
+        *all = BTreeMap::new();
     }
 }
 
