@@ -1,5 +1,6 @@
 //! Test fixtures: data folders, running nodes, and watchers with a timeout.
 
+pub(crate) mod advice;
 pub(crate) mod basic_relay;
 pub(crate) mod client;
 pub(crate) mod compare;

@@ -37,6 +37,6 @@ pub struct ImportLease {
 pub struct ImportQuery {
     /// Any hash of the first event, of up to 64 bytes.
     pub first: Option<String>,
-    /// The size of the file. With 0, nothing is read yet, and any import with `first` ends this one.
+    /// The size of the input. With 0, nothing is read yet, and any import with `first` ends this one.
     pub bytes: Option<u64>,
 }

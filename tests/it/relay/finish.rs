@@ -17,10 +17,12 @@ use tokio_tungstenite::tungstenite::accept;
 
 use crate::support::{
     PATIENCE,
+    advice::{follow_advice, until_advised},
     client::{Client, Stored, ids, now},
     node::{Folder, Node, arg, is_complete},
     ok, osier, poll,
     program::Program,
+    wait_until,
 };
 
 /// How long an importer's lease lasts without a renewal.
@@ -84,28 +86,6 @@ fn until_finish(node: &Node) -> Stored {
     until_answer(|| ask_at(node, &notes()), is_finished)
 }
 
-/// The arguments of the command that the status recommends.
-fn until_advised(node: &Node, command: &str) -> String {
-    poll(
-        Instant::now() + PATIENCE,
-        Duration::from_millis(200),
-        || {
-            let status = node.ok(&["status"]);
-            let mut quoted = status
-                .split('`')
-                .filter_map(|part| part.strip_prefix("osier "));
-            quoted
-                .find(|words| words.starts_with(command))
-                .map(str::to_owned)
-                .ok_or(status.clone())
-        },
-    )
-}
-
-fn follow_advice(node: &Node, command: &str) {
-    node.ok(&until_advised(node, command).split(' ').collect::<Vec<_>>());
-}
-
 fn until_no_finish(node: &Node) {
     until_answer(|| ask_at(node, &notes()), |answer| !is_finished(answer));
 }
@@ -143,6 +123,9 @@ fn finish_returns_after_a_killed_import_is_given_up() {
     until_no_finish(&node);
     until_advised(&node, "import");
     drop(import);
+    wait_until("the log says so", || {
+        !is_finished(&ask_at(&node, &notes())) && node.log().contains("an import was interrupted")
+    });
     let node = Node::start_in(node.kill());
     until_advised(&node, "import");
     assert!(!is_finished(&ask_at(&node, &notes())));

@@ -4,6 +4,7 @@ use std::{thread::sleep, time::Duration};
 
 use super::closed::{Club, has, invite_of, publish, refusal, roster, token_of};
 use crate::support::{
+    advice::follow_advice,
     files_have,
     network::Network,
     node::{Folder, Node, arg, is_complete, lines, reaches},
@@ -52,16 +53,6 @@ fn restored(archive: Node, meanwhile: impl FnOnce(&Node)) -> Node {
     let folder = archive.stop();
     ok(&folder.path(), &["restore", &backup, "--replace"]);
     Node::start_in(folder)
-}
-
-/// Runs the command with this word that the node's status names.
-pub(super) fn follow_advice(node: &Node, word: &str) {
-    let status = node.ok(&["status"]);
-    let advice = status
-        .split('`')
-        .find(|part| part.starts_with("osier ") && part.contains(word))
-        .expect("a command");
-    node.ok(&advice.split_whitespace().skip(1).collect::<Vec<_>>());
 }
 
 fn count(node: &Node, word: &str) -> usize {

@@ -4,12 +4,11 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use super::{
-    closed::{Club, has, invite_of, publish, roster, token_of},
-    conservation::follow_advice,
-};
+use super::closed::{Club, has, invite_of, publish, roster, token_of};
 use crate::support::{
-    PATIENCE, files_have,
+    PATIENCE,
+    advice::follow_advice,
+    files_have,
     node::{Node, lines, reaches},
     ok, poll, run, wait_until,
 };

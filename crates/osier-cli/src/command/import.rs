@@ -80,7 +80,7 @@ pub(crate) fn run(context: &Context, args: &ImportArgs) -> Result {
     if may_take_long && running.is_none() {
         lease.announce(&node)?;
     }
-    let report = Report::new(out, bar, args);
+    let report = Report::new(out, bar.clone(), args);
     let text = (args.plain || args.keep_text).then(|| {
         let dir = &context.config.data_dir;
         let file = size.map(|size| ProgressFile::new(dir, topic.id.as_str(), path, size));
@@ -94,6 +94,7 @@ pub(crate) fn run(context: &Context, args: &ImportArgs) -> Result {
         report,
     };
     let stored = import.store(records);
+    import.lease.note_read(bar.position());
     match &stored {
         Ok(()) => import.lease.end(&node)?,
         Err(_) => import.lease.fail(&node),

@@ -22,7 +22,7 @@ const ENDED_KEY: &str = "ended";
 pub struct ImportInput {
     /// A hash of its first event, once that is read.
     pub first: Option<String>,
-    /// Its size, if it is a file. 0 while nothing of it is read.
+    /// Its size, if that is known. 0 while nothing of it is read.
     pub bytes: Option<u64>,
 }
 
@@ -45,7 +45,7 @@ pub(crate) struct ImportRecords {
 impl ImportInput {
     /// A file that was cut off is repeated by the whole one, and not the other way round.
     pub(crate) fn repeats(&self, earlier: &Self) -> bool {
-        let is_shorter = self.bytes.is_some() && self.bytes < earlier.bytes;
+        let is_shorter = self.bytes < earlier.bytes;
         self.first.is_some()
             && (self.first == earlier.first && !is_shorter || earlier.bytes == Some(0))
     }

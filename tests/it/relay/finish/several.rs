@@ -2,6 +2,7 @@
 
 use std::{
     fs,
+    io::Write,
     ops::Range,
     thread,
     time::{Duration, Instant},
@@ -10,8 +11,8 @@ use std::{
 use osier_nostr::testing;
 
 use super::{
-    ask, ask_at, follow_advice, is_finished, notes, until_advised, until_answer, until_finish,
-    until_no_finish,
+    Background, ask, ask_at, follow_advice, is_finished, notes, until_advised, until_answer,
+    until_finish, until_no_finish,
 };
 use crate::support::{
     client::Client,
@@ -31,17 +32,29 @@ fn granted_archive(program: &Program, owner: &Node) -> Node {
     archive
 }
 
-/// Imports notes with these times, and then `tail`. Returns whether the command has succeeded.
-fn import(program: &Program, node: &Node, times: Range<u64>, tail: &str) -> bool {
+fn notes_at(times: Range<u64>) -> String {
     let lines: Vec<String> = times
         .map(|time| testing::note(1, time, "").json().to_owned())
         .collect();
+    lines.join("\n")
+}
+
+/// Imports notes with these times, and then `tail`. Returns whether the command has succeeded.
+fn import(program: &Program, node: &Node, times: Range<u64>, tail: &str) -> bool {
     let file = node.data().with_file_name("events.jsonl");
-    fs::write(&file, format!("{}\n{tail}", lines.join("\n"))).expect("the folder is ours");
+    fs::write(&file, format!("{}\n{tail}", notes_at(times))).expect("the folder is ours");
     program
         .run(&node.data(), &["import", "lobby", &arg(&file)])
         .status
         .success()
+}
+
+fn pipe(node: &Node, times: Range<u64>) {
+    let mut import = Background::start(node, &["import", "lobby", "-"]);
+    let mut input = import.0.stdin.take().expect("it is piped");
+    writeln!(input, "{}", notes_at(times)).expect("it reads");
+    drop(input);
+    assert!(import.0.wait().expect("it ends").success());
 }
 
 const CUT_OFF: &str = r#"{"id":"ab"#;
@@ -84,11 +97,12 @@ fn an_unfinished_import_counts_on_every_node_until_it_is_repeated_or_given_up() 
     assert!(!import(&program, &first, 0..3, CUT_OFF));
     until_advised(&second, "import");
     assert!(import(&program, &first, 0..1, "") && import(&program, &first, 10..20, ""));
+    pipe(&first, 0..1);
     for node in [&first, &second] {
         assert!(ask_at(node, &notes()).hints.is_null());
         assert_eq!(Client::connect(node).count(&[notes()])["approximate"], true);
     }
-    assert!(import(&program, &first, 0..5, ""));
+    pipe(&first, 0..5);
     assert_eq!(until_finish(&second).ids.len(), 15);
 
     assert!(!import(&program, &second, 30..31, CUT_OFF));

@@ -22,8 +22,8 @@ use crate::{
 pub(super) struct Lease<'a> {
     context: &'a Context,
     path: String,
-    /// `None` for a pipe.
-    file_bytes: Option<u64>,
+    /// `None` for a pipe, until it has ended.
+    input_bytes: Option<u64>,
     first: Option<u64>,
     event_bytes: usize,
     is_announced: bool,
@@ -37,12 +37,12 @@ struct Renewer {
 }
 
 impl<'a> Lease<'a> {
-    pub(super) fn new(context: &'a Context, topic: &str, file_bytes: Option<u64>) -> Result<Self> {
+    pub(super) fn new(context: &'a Context, topic: &str, input_bytes: Option<u64>) -> Result<Self> {
         let name = HEXLOWER.encode(&osier::random_bytes::<8>().map_err(osier::Error::from)?);
         Ok(Self {
             context,
             path: path(topic, &name),
-            file_bytes,
+            input_bytes,
             first: None,
             event_bytes: 0,
             is_announced: false,
@@ -65,6 +65,11 @@ impl<'a> Lease<'a> {
             self.announce(node)?;
         }
         Ok(())
+    }
+
+    /// Call it when nothing more is read. Without its length, a pipe would pass for the repetition of a longer input.
+    pub(super) fn note_read(&mut self, bytes: u64) {
+        self.input_bytes.get_or_insert(bytes);
     }
 
     pub(super) fn announce(&mut self, node: &Client) -> Result {
@@ -99,7 +104,7 @@ impl<'a> Lease<'a> {
 
     fn described_path(&self) -> String {
         let path = &self.path;
-        match (self.first, self.file_bytes) {
+        match (self.first, self.input_bytes) {
             (None, _) => format!("{path}?bytes=0"),
             (Some(first), None) => format!("{path}?first={first:x}"),
             (Some(first), Some(bytes)) => format!("{path}?first={first:x}&bytes={bytes}"),
