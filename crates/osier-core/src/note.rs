@@ -60,6 +60,8 @@ pub enum Note {
     Retracted(EntryHash),
     /// That record was dropped and is not repeated, so the text is wanted again (`CLO-9`).
     Reinstated(EntryHash),
+    /// The same for what this device has retracted of others, by entries that are set aside.
+    Dismissed(NodeId),
     /// For the control topic of a closed space.
     Roster(RosterStep),
 }
@@ -69,7 +71,7 @@ impl Note {
     pub const fn changes_log(&self) -> bool {
         matches!(
             self,
-            Self::Access(..) | Self::Retracted(_) | Self::Reinstated(_)
+            Self::Access(..) | Self::Retracted(_) | Self::Reinstated(_) | Self::Dismissed(_)
         )
     }
 }

@@ -161,6 +161,7 @@ impl TopicNotes {
             | Note::Spare(_)
             | Note::Retracted(_)
             | Note::Reinstated(_)
+            | Note::Dismissed(_)
             | Note::Roster(_) => {}
             Note::Runs(changes) => {
                 for (run, change) in changes {

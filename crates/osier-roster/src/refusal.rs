@@ -92,6 +92,10 @@ pub enum Refusal {
     NeedsUpgrade,
     #[error("the number of messages that are set aside is {0}; confirm that number")]
     SetAsideChanged(u64),
+    #[error(
+        "this device has retractions that are set aside, and its return would erase what other devices wrote; join with a new data folder, or have an admin take them first"
+    )]
+    WouldErase,
 }
 
 /// What a limit counts (`ROS-13`). The order of variants is the wire format.

@@ -1,5 +1,6 @@
 //! Offers: a node hands a sequencer entries that no session would bring it (`CLO-15`). The client learns only which of
-//! its own entries the sequencer lacks, so it need not be one that may read the topic. In a granted topic, the owner takes
+//! its own entries the sequencer lacks, and the hashes of those without text,
+//! so it need not be one that may read the topic. In a granted topic, the owner takes
 //! the place of the sequencer (`ENT-242`).
 //!
 //! ```text
@@ -24,13 +25,15 @@ pub use self::{client::OfferClient, provider::OfferProvider};
 pub enum OfferScope {
     /// The entries in quarantine whose author has a cut.
     SetAside,
-    /// Its log too, because it was the sequencer.
+    /// Those, and the text that the sequencer lacks.
+    Text,
+    /// All that and its log, because it was the sequencer.
     Everything,
     /// What a light node has kept of its own entries, while it makes no audits (`LGT-17`).
     Kept(NodeId),
 }
 
-/// Some entries of one author. The field order is the wire format.
+/// Some entries of one author. Without any, it asks which entries lack text. The field order is the wire format.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Offer {
     pub author: NodeId,

@@ -12,12 +12,14 @@
 //! | `below_floor` | the records that a replay node would skip although it keeps their targets |
 //! | `due` | what a commit has to leave for later: offloaded targets, and old bytes in pages |
 //! | `quarantined` | targets that are outside the log |
+//! | `reinstate` | text that was erased for a record which does not count |
 //! | `search` | finds the records that an older release has stored |
 
 mod authority;
 mod below_floor;
 mod due;
 mod quarantined;
+mod reinstate;
 mod search;
 
 use std::sync::atomic::Ordering;
@@ -297,25 +299,6 @@ fn apply(topic: &mut TopicTxn<'_, '_>, target: EntryHash, signer: NodeId) -> Res
         let entry = log::trusted(entry)?;
         if authority.removes(topic.tables, (target, signer), &entry)? {
             erase(topic, lsn, &entry)?;
-        }
-    }
-    Ok(())
-}
-
-/// Lists as missing what a record of the roster has erased, unless another record removes it too.
-fn reinstate(topic: &mut TopicTxn<'_, '_>, target: EntryHash) -> Result<()> {
-    let no = topic.no;
-    for lsn in topic.tables.named_by(no, (target, NodeId::NOBODY))? {
-        if let Some(stub) = topic.tables.stub_at(no, lsn)? {
-            let items: Vec<u16> = stub.gone.into_keys().collect();
-            missing_text::set(topic.tables, no, lsn, &items)?;
-            due::add(topic, lsn)?;
-            continue;
-        }
-        let entry = log::trusted(topic.tables.entry_at(no, lsn)?)?;
-        if !topic.tables.is_retracted(no, &entry)? {
-            missing_text::note(topic.tables, no, lsn, &entry)?;
-            value::index(topic.tables, no, lsn, &entry)?;
         }
     }
     Ok(())

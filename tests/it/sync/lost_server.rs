@@ -209,7 +209,7 @@ fn an_admin_is_told_what_taking_would_erase() {
 
     let [_server, owner] = away.map(Node::start_in);
     owner.ok(&["space", "keep-devices", "club"]);
-    let [phone, _peer] = holders.map(Node::start_in);
+    let [phone, peer] = holders.map(Node::start_in);
     wait_until("the owner is told", || {
         roster(&owner)["set_aside"][0]["erases"] == 1
     });
@@ -228,6 +228,24 @@ fn an_admin_is_told_what_taking_would_erase() {
         said.contains("removed") && !said.contains("joined"),
         "{said}"
     );
+
+    owner.ok(&[
+        "space",
+        "settle",
+        "club",
+        TOPIC,
+        &phone.id(),
+        "--dismiss",
+        "1",
+    ]);
+    wait_until("the text returns", || has(&peer, "minutes"));
+    let link = owner.ok(&["space", "device-link", "club"]);
+    let refusal = run(&phone.data(), &["space", "join", link.trim()]);
+    assert!(
+        String::from_utf8_lossy(&refusal.stderr).contains("would erase"),
+        "{refusal:?}"
+    );
+    peer.ok(&["check"]);
 }
 
 /// CMP-228, STO-231.

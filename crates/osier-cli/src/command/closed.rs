@@ -253,7 +253,9 @@ fn outcome(space: &str, change: &Change, devices: &[Hex], roster: &Roster) -> St
         Action::Upgrade => format!(
             "upgraded {space}; `osier status` names the nodes that turn up with release 0.3.0"
         ),
-        Action::TakeSetAside => format!("the readers of {topic} get those messages of {node}"),
+        Action::TakeSetAside => format!(
+            "the readers of {topic} get those messages of {node}, and apply its retractions"
+        ),
         Action::DismissSetAside => {
             format!("those messages of {node} stay aside; you can still take them")
         }

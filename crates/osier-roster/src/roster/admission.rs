@@ -1,6 +1,6 @@
 //! Whether a link may admit a device (`ROS-7`, `ROS-8`).
 
-use osier_core::{LinkKey, NodeId, Timestamp};
+use osier_core::{LinkKey, NodeId, Timestamp, TopicId};
 
 use super::{DeviceState, Link, LinkKind, Roster};
 use crate::{
@@ -21,6 +21,10 @@ impl Roster {
             return Err(Refusal::AlreadyMember);
         }
         let link = self.link_at(request.link().ok_or(Refusal::UnknownLink)?, time)?;
+        let would_erase = |topic: &TopicId| self.erasers(*topic).any(|(of, ..)| of == device);
+        if self.author_of(device).is_some() && self.topics.keys().any(would_erase) {
+            return Err(Refusal::WouldErase);
+        }
         match (request.change(), link.kind) {
             (Change::Join { recovery, .. }, LinkKind::Invite { uses, position, .. }) => {
                 self.permit_return(device, (uses, position))?;

@@ -8,7 +8,7 @@ use super::{Offer, OfferScope};
 use crate::{
     ClientConfig, ClientEnd, CutReason, Entries, FailureReason, Fault, Hello, Message, Moved,
     Session, SessionOutput, Summary, View, ViewError, Want, channel::Channel,
-    limit::WANT_HASHES_MAX, refresh::Upload, version::WIRE_VERSION_OFFER,
+    limit::WANT_HASHES_MAX, refresh::Upload, stored_entry, version::WIRE_VERSION_OFFER,
 };
 
 /// It ends with [`ClientEnd::Delivered`] once the sequencer has all that was offered.
@@ -19,6 +19,7 @@ pub struct OfferClient {
     authors: BTreeSet<NodeId>,
     /// The rest of the present author's entries, descending.
     unlisted: Vec<Head>,
+    has_text_to_offer: bool,
     upload: Upload,
     state: State,
     channel: Channel,
@@ -27,6 +28,7 @@ pub struct OfferClient {
 /// What the next `Want` answers.
 enum State {
     Listed(Vec<Head>),
+    AskedForText,
     Sent,
     Finished,
     Over,
@@ -39,7 +41,7 @@ impl OfferClient {
         for author in view.quarantined_authors()? {
             let is_offered = match scope {
                 OfferScope::Kept(me) => author == me,
-                OfferScope::SetAside | OfferScope::Everything => view
+                OfferScope::SetAside | OfferScope::Text | OfferScope::Everything => view
                     .revoked(&author)?
                     .is_some_and(|revoked| revoked.discarded_at.is_none()),
             };
@@ -55,6 +57,7 @@ impl OfferClient {
             scope,
             authors,
             unlisted: Vec::new(),
+            has_text_to_offer: matches!(scope, OfferScope::Text | OfferScope::Everything),
             upload: Upload::default(),
             state: State::Sent,
             channel: Channel::new(now),
@@ -82,6 +85,12 @@ impl OfferClient {
                         .filter(|place| wanted.contains(&place.hash))
                         .copied()
                         .collect(),
+                );
+                self.proceed(now)?;
+            }
+            (State::AskedForText, Message::Want(Want { hashes, .. })) => {
+                self.upload = Upload::of(
+                    self.places_of(&hashes.into_iter().take(WANT_HASHES_MAX).collect())?,
                 );
                 self.proceed(now)?;
             }
@@ -116,6 +125,13 @@ impl OfferClient {
     fn next_list(&mut self) -> Result<(State, Message), ViewError> {
         while self.unlisted.is_empty() {
             let Some(author) = self.authors.pop_first() else {
+                if std::mem::take(&mut self.has_text_to_offer) {
+                    let question = Offer {
+                        author: NodeId::NOBODY,
+                        entries: Vec::new(),
+                    };
+                    return Ok((State::AskedForText, Message::Offer(question)));
+                }
                 return Ok((State::Finished, Message::UploadEnd));
             };
             if self.scope == OfferScope::Everything {
@@ -138,6 +154,27 @@ impl OfferClient {
             entries: listed.iter().map(|place| (place.seq, place.hash)).collect(),
         };
         Ok((State::Listed(listed), Message::Offer(offer)))
+    }
+
+    /// A light node has its older entries in quarantine.
+    fn places_of(&self, wanted: &BTreeSet<EntryHash>) -> Result<Vec<Head>, ViewError> {
+        let mut places = Vec::new();
+        for author in self.view.quarantined_authors()? {
+            places.extend(self.view.quarantined_chain(&author, Seq::FIRST)?);
+        }
+        places.retain(|place| wanted.contains(&place.hash));
+        for hash in wanted {
+            if let Some(entry) = stored_entry(&*self.view, hash)?
+                && entry.has_all_text()
+            {
+                places.push(Head {
+                    author: entry.signer(),
+                    seq: entry.header().seq(),
+                    hash: *hash,
+                });
+            }
+        }
+        Ok(places)
     }
 
     fn end(&mut self, end: ClientEnd) {

@@ -4,7 +4,7 @@ use osier_core::{EntryHash, Head, Instant, KeyCache, authenticate};
 
 use super::Offer;
 use crate::{
-    Entries, FailureReason, Fault, Hello, Ingest, Message, Moved, ProviderConfig, ProviderEnd,
+    Entries, FailureReason, Fault, Hello, Ingest, Lsn, Message, Moved, ProviderConfig, ProviderEnd,
     Refuse, Session, SessionOutput, ViewError, Violation, Want,
     channel::Channel,
     intake::Intake,
@@ -60,6 +60,10 @@ impl OfferProvider {
             return Err(Violation::TooManyEntries.into());
         }
         let view = self.config.source.view(self.config.topic)?;
+        if entries.is_empty() {
+            let textless = view.missing_text_after(Lsn::START, WANT_HASHES_MAX)?;
+            return Ok(textless.into_iter().map(|(_, hash)| hash).collect());
+        }
         let mut lacking = Vec::new();
         for (seq, hash) in entries {
             if !view.holds(&hash)?

@@ -201,7 +201,14 @@ impl World {
             let removal = Change::RemoveArchive(self.node_id(other));
             let mut requests = log.records().iter().filter_map(Record::request);
             let is_removed = !is_archive && requests.any(|request| *request.change() == removal);
-            self.checks.history.set_removed(node, other, is_removed);
+            // The first term of a replacement already tells every member of the loss.
+            let is_shown_as_lost = !is_archive
+                && log.roster().topics().values().all(|topic| {
+                    topic.loss.awaits(self.node_id(other)) && topic.loss.before().is_some()
+                });
+            self.checks
+                .history
+                .set_removed(node, other, is_removed || is_shown_as_lost);
         }
         let Some(before) = before else {
             return;

@@ -45,12 +45,18 @@ impl World {
     /// An entry whose text returns moves in the log, like one that has arrived without it (`CLO-9`).
     pub(super) fn note_reinstated(&mut self, node: NodeIndex, commit: &Commit) {
         for note in &commit.notes {
-            let Note::Reinstated(message) = note else {
-                continue;
+            let view = || self.nodes[node].storage.view(commit.topic);
+            let messages: Vec<EntryHash> = match note {
+                Note::Reinstated(message) => vec![*message],
+                Note::Dismissed(device) => read_quarantine(&*view())
+                    .values()
+                    .filter(|entry| entry.signer() == *device)
+                    .filter_map(|entry| Some(Retraction::of(entry)?.target()))
+                    .collect(),
+                _ => continue,
             };
-            let view = self.nodes[node].storage.view(commit.topic);
-            for entry in read_log(&*view, Lsn::START).values() {
-                if Retraction::targets_for(entry).any(|(target, _)| target == *message) {
+            for entry in read_log(&*view(), Lsn::START).values() {
+                if Retraction::targets_for(entry).any(|(target, _)| messages.contains(&target)) {
                     self.checks.textless.insert((node, entry.hash()));
                 }
             }

@@ -7,6 +7,7 @@ use osier_core::{Entry, EntryHash, NodeId, Note, Retraction};
 use osier_view::Lsn;
 use redb::ReadableTable;
 
+use super::reinstate;
 use crate::{
     commit::topic_txn::TopicTxn,
     error::Result,
@@ -110,16 +111,20 @@ impl<T: Transaction> TableSet<T> {
 
 /// Applies the retractions among a batch's notes, and takes back those that have ended.
 pub(crate) fn apply_roster(topic: &mut TopicTxn<'_, '_>, notes: &[Note]) -> Result<()> {
+    let no = topic.no;
+    let key = |target| key::retraction(no, target, &NodeId::NOBODY, IN_ROSTER);
     for note in notes {
-        let (Note::Retracted(target) | Note::Reinstated(target)) = note else {
-            continue;
-        };
-        let key = key::retraction(topic.no, target, &NodeId::NOBODY, IN_ROSTER);
-        if matches!(note, Note::Reinstated(_)) {
-            topic.tables.retraction.remove(&key)?;
-            super::reinstate(topic, *target)?;
-        } else if topic.tables.retraction.insert(&key, ())?.is_none() {
-            super::apply(topic, *target, NodeId::NOBODY)?;
+        match note {
+            Note::Retracted(target) if !topic.tables.retraction.contains(&key(target))? => {
+                topic.tables.retraction.insert(&key(target), ())?;
+                super::apply(topic, *target, NodeId::NOBODY)?;
+            }
+            Note::Reinstated(target) => {
+                topic.tables.retraction.remove(&key(target))?;
+                reinstate::target(topic, *target)?;
+            }
+            Note::Dismissed(device) => reinstate::targets_of(topic, *device)?,
+            _ => {}
         }
     }
     Ok(())

@@ -163,7 +163,8 @@ pub(crate) fn put(tables: &mut Tables<'_>, no: TopicNo, note: &Note) -> Result<(
         | Note::SetAside
         | Note::Spare(_)
         | Note::Retracted(_)
-        | Note::Reinstated(_) => {}
+        | Note::Reinstated(_)
+        | Note::Dismissed(_) => {}
         Note::Roster(step) => super::roster::put(tables, no, step)?,
         Note::Runs(changes) => {
             for (run, change) in changes {

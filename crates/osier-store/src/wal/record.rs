@@ -119,6 +119,7 @@ pub(crate) fn encode(batch: &Batch, deferred: bool) -> Option<Vec<u8>> {
                 | Note::Spare(_)
                 | Note::Retracted(_)
                 | Note::Reinstated(_)
+                | Note::Dismissed(_)
                 | Note::Roster(_) => return None,
             };
             payload.notes.push((topic, row));

@@ -40,6 +40,7 @@ struct Occasion {
     term: Option<RecordHash>,
     /// The collector's store and run. After any start, it may have lost what it had set aside.
     run: Option<(StoreId, u64)>,
+    rejected_retractions: u64,
     changes: u64,
 }
 
@@ -64,7 +65,7 @@ impl Offers {
 
     const fn attempts(&mut self, scope: OfferScope) -> &mut Attempts {
         match scope {
-            OfferScope::SetAside | OfferScope::Everything => &mut self.of_cuts,
+            OfferScope::SetAside | OfferScope::Text | OfferScope::Everything => &mut self.of_cuts,
             OfferScope::Kept(_) => &mut self.of_kept,
         }
     }
@@ -114,7 +115,8 @@ impl Topic {
         };
         let peer = self.peers.get(&collector);
         let is_due = scope == OfferScope::Everything
-            || self.offers.has_set_aside() && peer.is_some_and(|peer| peer.is_reached());
+            || (scope == OfferScope::Text || self.offers.has_set_aside())
+                && peer.is_some_and(|peer| peer.is_reached());
         (is_due && collector != me).then(|| self.occasion(collector, scope, term))
     }
 
@@ -145,6 +147,10 @@ impl Topic {
             term,
             run: checkpoint.map(|checkpoint| (checkpoint.store, checkpoint.run)),
             changes: self.offers.changes,
+            rejected_retractions: self
+                .closed
+                .as_ref()
+                .map_or(0, |closed| closed.rejected_retractions()),
         }
     }
 

@@ -102,7 +102,7 @@ pub(super) fn of_roster(space: &str, roster: &Roster) -> Vec<String> {
                 " Taking them erases {count} of the messages and values that its member's other devices wrote."
             ),
         };
-        notices.push(format!("Messages of the device {device} in {topic_name:?} are not shown: its access has ended, or was lost with a server. Edits may be among them.{erases} If you trust them, run `osier space settle {space} {topic} {device} --take {count}`."));
+        notices.push(format!("Messages of the device {device} in {topic_name:?} are not shown: its access has ended, or was lost with a server. Edits may be among them.{erases} If you trust them, run `osier space settle {space} {topic} {device} --take {count}`; otherwise use --dismiss."));
     }
     if let Some(nodes) = list(roster.outdated.iter().map(Hex::short)) {
         notices.push(format!(

@@ -58,7 +58,11 @@ fn roll_back(world: &mut World) {
 fn replace(world: &mut World) {
     stop_all(world);
     world.start(SPARE);
-    assert!(world.replace_server(SPARE, SPARE));
+    assert!(
+        world.replace_server(SPARE, SPARE),
+        "{:?}",
+        world.violation()
+    );
 }
 
 fn bring_back(world: &mut World, node: usize) {

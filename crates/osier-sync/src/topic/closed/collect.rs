@@ -73,12 +73,18 @@ impl Closed {
         };
         let scope = if may_be_awaited {
             OfferScope::Everything
-        } else if roster.is_upgraded() && self.audience.admits(sequencer) {
-            OfferScope::SetAside
-        } else {
+        } else if !roster.is_upgraded() || !self.audience.admits(sequencer) {
             return None;
+        } else if self.rejected_retractions() > 0 {
+            OfferScope::Text
+        } else {
+            OfferScope::SetAside
         };
         Some((sequencer, scope, Some(log.latest_term().hash())))
+    }
+
+    pub(in crate::topic) const fn rejected_retractions(&self) -> u64 {
+        self.intake.rejected_retractions()
     }
 
     pub(in crate::topic) fn sequencer_addresses(&self) -> Vec<String> {

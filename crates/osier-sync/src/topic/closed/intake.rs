@@ -33,6 +33,10 @@ pub(super) struct Intake {
     /// What the store has for each author. `None` while a commit may be changing it.
     access: BTreeMap<NodeId, Option<WriteAccess>>,
     retracted: BTreeSet<EntryHash>,
+    /// The devices of each [`Note::Dismissed`] since the start, unless their access has changed again.
+    dismissed: BTreeSet<NodeId>,
+    /// Of the applied roster. Every event asks for it.
+    rejected_retractions: u64,
     freeze: Freeze,
     /// The last commit with entries that was in flight when the freeze began.
     before_freeze: Option<BatchId>,
@@ -55,6 +59,8 @@ impl Intake {
             has_failed: false,
             access: access.map(|(node, access)| (node, Some(access))).collect(),
             retracted: std::mem::take(&mut stored.retracted),
+            dismissed: BTreeSet::new(),
+            rejected_retractions: 0,
             freeze: Freeze::default(),
             before_freeze: None,
             turned_away: BTreeSet::new(),
@@ -73,6 +79,10 @@ impl Intake {
 
     pub(super) const fn has_failed(&self) -> bool {
         self.has_failed
+    }
+
+    pub(super) const fn rejected_retractions(&self) -> u64 {
+        self.rejected_retractions
     }
 
     fn is_frozen(&self, author: NodeId) -> bool {
@@ -97,6 +107,15 @@ impl Intake {
         for message in log.reinstated(topic, me) {
             if self.retracted.contains(&message) {
                 notes.push(Note::Reinstated(message));
+            }
+        }
+        // The cuts must have set their entries aside first.
+        if notes.is_empty() {
+            let is_archive = log.roster().archives().contains_key(&me);
+            for (device, _, is_dismissed) in log.roster().erasers(topic) {
+                if (is_dismissed || is_archive) && !self.dismissed.contains(&device) {
+                    notes.push(Note::Dismissed(device));
+                }
             }
         }
         notes
@@ -228,6 +247,7 @@ impl Topic {
         if closed.intake.due_notes(cx.topic, log, cx.me).is_empty() {
             closed.intake.applied = Some(Arc::clone(log));
             closed.intake.has_failed = false;
+            closed.intake.rejected_retractions = log.roster().rejected_retractions(cx.topic);
         } else {
             self.commit(Vec::new(), Origin::Roster, cx);
         }
@@ -245,10 +265,12 @@ impl Topic {
         for note in notes {
             match note {
                 Note::Access(author, access) => {
-                    _ = closed.intake.access.insert(author, Some(access));
+                    closed.intake.access.insert(author, Some(access));
+                    closed.intake.dismissed.remove(&author);
                 }
                 Note::Retracted(entry) => _ = closed.intake.retracted.insert(entry),
                 Note::Reinstated(entry) => wants_text |= closed.intake.retracted.remove(&entry),
+                Note::Dismissed(device) => wants_text |= closed.intake.dismissed.insert(device),
                 _ => {}
             }
         }
@@ -260,7 +282,7 @@ impl Topic {
         {
             self.apply_roster(cx);
         }
-        if wants_text {
+        if wants_text && self.held.missing_text.items > 0 {
             self.on_text_lost(self.held.missing_text, cx);
         }
     }

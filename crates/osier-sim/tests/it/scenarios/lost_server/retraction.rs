@@ -1,8 +1,8 @@
 //! Retractions that a server has missed or lost.
 
-use osier_core::MemberId;
+use osier_core::{EntryHash, MemberId};
 use osier_roster::Change;
-use osier_sim::{Action, NodeSpec, SEC};
+use osier_sim::{Action, NodeSpec, SEC, World};
 
 use super::{
     AUTHOR, SERVER, SPARE, WITNESS, bring_back, club, club_with, first_message, left_to_admins,
@@ -57,10 +57,7 @@ fn a_lost_retraction_outlives_its_admin() {
         let mut world = club(NodeSpec::peer());
         write(&mut world, SERVER, 1);
         world.act(&Action::BackUp { node: SERVER });
-        world.change_roster(
-            SERVER,
-            Change::AddAdmin(MemberId::from_bytes(*world.node_id(AUTHOR).as_bytes())),
-        );
+        appoint_author(&mut world);
         if !is_appointment_lost {
             world.act(&Action::BackUp { node: SERVER });
         }
@@ -76,7 +73,46 @@ fn a_lost_retraction_outlives_its_admin() {
     }
 }
 
-/// `CLO-9`. The old server is cut off, and does not know that the author has been removed.
+fn appoint_author(world: &mut World) {
+    world.change_roster(
+        SERVER,
+        Change::AddAdmin(MemberId::from_bytes(*world.node_id(AUTHOR).as_bytes())),
+    );
+}
+
+/// The nodes that are `cut_off` do not know that a new server has removed the author.
+fn retract_after_removal(world: &mut World, message: EntryHash, cut_off: &[usize]) {
+    replace(world);
+    world.change_roster(SPARE, removal(world, AUTHOR));
+    world.stop(SPARE);
+    for node in cut_off {
+        bring_back(world, *node);
+    }
+    world.change_roster(
+        AUTHOR,
+        Change::Retract {
+            topic: world.topic(0),
+            message,
+        },
+    );
+    world.run_for(SEC);
+    world.stop(AUTHOR);
+    bring_back(world, SPARE);
+}
+
+fn reject_proposals(world: &mut World) {
+    let proposed = roster(world, SERVER)
+        .proposed_retractions()
+        .map(|(record, ..)| record)
+        .collect();
+    world
+        .try_change(SERVER, Change::AcceptLoss(proposed))
+        .expect("it is the owner's device");
+    world.run_for(60 * SEC);
+    no_violation(world);
+}
+
+/// `CLO-9`.
 #[test]
 fn text_returns_where_a_retraction_was_applied_that_the_owner_has_rejected() {
     for (witness, moves_back_first, offloads) in [
@@ -89,26 +125,14 @@ fn text_returns_where_a_retraction_was_applied_that_the_owner_has_rejected() {
                 (knobs.buckets, knobs.offloads) = (1, 2);
             }
         });
-        world.change_roster(
-            SERVER,
-            Change::AddAdmin(MemberId::from_bytes(*world.node_id(AUTHOR).as_bytes())),
-        );
+        appoint_author(&mut world);
         write(&mut world, WITNESS, 8);
         let (topic, message) = (world.topic(0), first_message(&world));
         if offloads {
             world.upload(SERVER);
         }
         bring_back(&mut world, SPARE);
-        replace(&mut world);
-        world.change_roster(SPARE, removal(&world, AUTHOR));
-        world.stop(SPARE);
-        for node in [SERVER, WITNESS, AUTHOR] {
-            bring_back(&mut world, node);
-        }
-        world.change_roster(AUTHOR, Change::Retract { topic, message });
-        world.run_for(SEC);
-        world.stop(AUTHOR);
-        bring_back(&mut world, SPARE);
+        retract_after_removal(&mut world, message, &[SERVER, WITNESS, AUTHOR]);
 
         if moves_back_first {
             world.move_space(SPARE, SERVER);
@@ -117,17 +141,70 @@ fn text_returns_where_a_retraction_was_applied_that_the_owner_has_rejected() {
             assert_eq!(world.sequencer(), Some(SERVER));
         }
         assert!(!world.has_text(WITNESS, topic, &message));
-        let proposed = roster(&world, SERVER)
-            .proposed_retractions()
-            .map(|(record, ..)| record)
-            .collect();
-        world
-            .try_change(SERVER, Change::AcceptLoss(proposed))
-            .unwrap();
-        world.run_for(60 * SEC);
-        no_violation(&world);
+        reject_proposals(&mut world);
         assert_eq!(
             [SERVER, WITNESS].map(|node| world.has_text(node, topic, &message)),
+            [true, true]
+        );
+    }
+}
+
+/// `CLO-15`. The new server gets the message from the old one, which has erased it.
+#[test]
+fn the_last_copy_of_a_wrongly_retracted_text_returns_from_its_author() {
+    for witness in [NodeSpec::peer(), NodeSpec::light(3)] {
+        let mut world = club(witness);
+        appoint_author(&mut world);
+        write(&mut world, WITNESS, 12);
+        world.run_for(90 * SEC);
+        let (topic, message) = (world.topic(0), first_message(&world));
+        retract_after_removal(&mut world, message, &[SERVER, AUTHOR]);
+        bring_back(&mut world, WITNESS);
+        assert!(!world.has_text(SPARE, topic, &message));
+
+        reject_proposals(&mut world);
+        assert_eq!(
+            [SPARE, SERVER].map(|node| world.has_text(node, topic, &message)),
+            [true, true]
+        );
+    }
+}
+
+/// `CLO-9`.
+#[test]
+fn text_returns_when_the_retraction_of_a_stolen_device_is_dismissed() {
+    for witness in [NodeSpec::peer(), NodeSpec::replay(10), NodeSpec::light(10)] {
+        let mut world = club(witness);
+        write(&mut world, SERVER, 1);
+        let (topic, message) = (world.topic(0), first_message(&world));
+        // A light node hears of the retraction from this archive.
+        world.change_roster(SERVER, Change::SetArchive(world.server(SPARE)));
+        bring_back(&mut world, SPARE);
+        world.stop(SERVER);
+        world.run_for(60 * SEC);
+        world.retract(SPARE, 0, message);
+        world.run_for(60 * SEC);
+        assert!(!world.has_text(WITNESS, topic, &message));
+        stop_all(&mut world);
+        world.start(SERVER);
+        world.change_roster(SERVER, Change::RemoveArchive(world.node_id(SPARE)));
+        world.run_for(10 * SEC);
+        world.change_roster(SERVER, Change::KeepDevices([world.node_id(SERVER)].into()));
+        bring_back(&mut world, WITNESS);
+        assert!(!world.has_text(WITNESS, topic, &message));
+
+        world.change_roster(
+            SERVER,
+            Change::Settle {
+                topic,
+                device: world.node_id(SPARE),
+                entries: 1,
+                takes: false,
+            },
+        );
+        bring_back(&mut world, AUTHOR);
+        assert_eq!(
+            [WITNESS, AUTHOR].map(|node| world.has_text(node, topic, &message)),
             [true, true]
         );
     }
