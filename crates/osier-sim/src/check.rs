@@ -127,6 +127,8 @@ pub(crate) struct Checks {
     caches: BTreeSet<(NodeIndex, TopicId)>,
     snapshots: BTreeMap<SessionId, LogPrefix>,
     published: BTreeMap<(NodeIndex, CommandId), TopicId>,
+    /// The declarations that are not answered yet.
+    pub(crate) declaring: BTreeSet<(NodeIndex, CommandId)>,
     acknowledged: BTreeMap<(NodeIndex, TopicId), BTreeSet<EntryHash>>,
     watches: BTreeMap<(NodeIndex, TopicId), EventCheck>,
     pub(crate) events: Vec<(Time, NodeIndex, TopicId, SyncEvent)>,

@@ -166,6 +166,10 @@ impl Checks {
         let lacking: Vec<EntryHash> = lacking.copied().collect();
         self.truth.declared_lost.extend(lacking);
         self.departures.declared((node, topic));
+        self.gave_up_archives(node, topic);
+    }
+
+    pub(super) fn gave_up_archives(&mut self, node: NodeIndex, topic: TopicId) {
         for archive in 0..self.lies.len() {
             self.departures.told((node, topic), archive);
         }

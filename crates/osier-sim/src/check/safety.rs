@@ -102,6 +102,10 @@ impl Checks {
         let Some(topic) = self.published.remove(&(node, command)) else {
             return self.fail(now, format!("n{node}: {command:?} is answered twice"));
         };
+        // It takes effect now, also for an archive that the node has met since the call.
+        if self.declaring.remove(&(node, command)) && result.is_ok() {
+            self.gave_up_archives(node, topic);
+        }
         let Ok(Reply::Published(hashes)) = result else {
             return;
         };

@@ -192,7 +192,8 @@ impl World {
     pub fn declare_complete(&mut self, index: NodeIndex, topic: usize) {
         self.checks.declared(index, self.topic(topic));
         let input = |command, topic| Input::DeclareComplete { command, topic };
-        self.command(index, topic, input);
+        let command = self.command(index, topic, input);
+        self.checks.declaring.insert((index, command));
     }
 
     pub fn dismiss_loss(&mut self, index: NodeIndex, topic: usize) {
