@@ -209,7 +209,7 @@ test("a space lists suspensions and outdated nodes, and only readers settle", as
   const real = await owner.api("GET", `${path}/roster`);
   const other = "ab".repeat(32);
   const topics = [...real.topics, { id: other, name: "staff", readers: [other], lost_before: 1e12 }];
-  const aside = { device: other, member: other, entries: 1, dismissed: false };
+  const aside = { device: other, member: other, entries: 1, erases: [], dismissed: false };
   const roster = {
     ...real,
     topics,

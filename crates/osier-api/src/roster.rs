@@ -59,8 +59,8 @@ pub struct SetAside {
     pub device: Hex,
     pub member: Hex,
     pub entries: u64,
-    /// How many of them would erase what the member's other devices wrote.
-    pub erases: u64,
+    /// The messages and values of other devices that they retract. Those are withheld until an admin decides.
+    pub erases: Vec<Hex>,
     /// Whether an admin has declined them.
     pub dismissed: bool,
 }
@@ -306,7 +306,7 @@ impl SetAside {
             device: hex(set_aside.device),
             member: hex(set_aside.member),
             entries: set_aside.entries,
-            erases: set_aside.erases,
+            erases: set_aside.erases.iter().copied().map(hex).collect(),
             dismissed: set_aside.is_dismissed,
         }
     }

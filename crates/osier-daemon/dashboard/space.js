@@ -136,11 +136,11 @@ function showSetAside(id, roster) {
  */
 function askToSettle(id, { topic, device, entries, erases }, what, decision) {
   const { verb, done, effect } = DECISIONS[decision];
-  const warning = `That erases ${erases} of the messages and values of the member's other devices.`;
+  const warning = `That erases ${erases.length} of the entries of the member's other devices.`;
   ask({
     title: `${verb} ${what}?`,
     subject: device,
-    effect: decision === "take" && erases > 0 ? `${effect} ${warning}` : effect,
+    effect: decision === "take" && erases.length > 0 ? `${effect} ${warning}` : effect,
     verb,
     waiting: SERVER_WAIT,
     focus: at("space"),

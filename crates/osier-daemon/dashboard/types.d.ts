@@ -113,7 +113,7 @@ interface SetAside {
   device: string;
   member: string;
   entries: number;
-  erases: number;
+  erases: string[];
   dismissed: boolean;
 }
 

@@ -3,7 +3,10 @@
 //! The log can be behind a removal: a deleted Nostr event stays there until the next purge, and an
 //! entry may have been read before its retraction arrived.
 
-use osier::{DropReason, Kind, MemberId, Position, Topic, internal::core::Retraction};
+use osier::{
+    DropReason, Kind, MemberId, Position, Topic,
+    internal::{Authors, core::Retraction},
+};
 use osier_api::{Entry, Item, hex};
 
 use crate::shared::Shared;
@@ -35,8 +38,25 @@ pub(crate) fn show(
     entry: &osier::Entry,
     at: Option<Position>,
 ) -> osier::Result<Entry> {
-    let member = topic.member_of(entry.header().author())?;
-    show_without(shared, entry, member, at, Hide::Deleted)
+    show_logged(shared, entry, &topic.authors()?, at, Hide::Deleted)
+}
+
+/// For an entry of the log. A timeline has withheld disputed text already (`CLO-17`).
+pub(crate) fn show_logged(
+    shared: &Shared,
+    entry: &osier::Entry,
+    authors: &Authors,
+    at: Option<Position>,
+    hide: Hide,
+) -> osier::Result<Entry> {
+    let member = authors.member_of(entry.header().author());
+    let mut shown = show_without(shared, entry, member, at, hide)?;
+    if authors.disputes(entry) {
+        for index in Retraction::removed_items(entry).map(usize::from) {
+            shown.items[index] = Item::dropped(&entry.items()[index], None);
+        }
+    }
+    Ok(shown)
 }
 
 pub(crate) fn show_without(

@@ -61,6 +61,6 @@ pub struct Beyond {
     pub entries: u64,
     /// The cut if an admin takes them.
     pub cut: Cut,
-    /// How many of them retract an entry of another device.
-    pub erases: u64,
+    /// What they retract of other devices, up to [`DISPUTED_MAX`](crate::limit::DISPUTED_MAX).
+    pub erases: BTreeSet<EntryHash>,
 }

@@ -25,6 +25,9 @@ pub const MEMBER_REVISIONS_MAX: usize = 1_024;
 /// The spans of all cuts in one record. That is one for each of a member's devices in each topic.
 pub const RECORD_SPANS_MAX: usize = MEMBER_DEVICES_MAX * SPACE_TOPICS_MAX;
 
+/// The retracted entries that a revision names of one device. Each counts as a span, and a record has room for several such lists.
+pub const DISPUTED_MAX: usize = RECORD_SPANS_MAX / 4;
+
 /// A proof waits for each archive.
 pub const ARCHIVES_MAX: usize = 16;
 

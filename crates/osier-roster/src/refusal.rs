@@ -93,9 +93,8 @@ pub enum Refusal {
     #[error("the number of messages that are set aside is {0}; confirm that number")]
     SetAsideChanged(u64),
     #[error(
-        "this device has retractions that are set aside, and its return would erase what other devices wrote; join with a new data folder, or have an admin take them first"
-    )]
-    WouldErase,
+        "the return of the device {} would erase what other devices wrote, because it has retractions that do not count now; keep it removed and give it a new data folder, or have an admin take them first", .0.short())]
+    WouldErase(NodeId),
 }
 
 /// What a limit counts (`ROS-13`). The order of variants is the wire format.

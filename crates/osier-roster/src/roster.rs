@@ -8,12 +8,14 @@
 //! | `enact` | what a permitted change does |
 //! | `amend` | whether an amendment may follow, and what it does |
 //! | `carry` | the same for what comes from a dropped branch |
+//! | `dispute` | what follows from a retraction that a thief may have made |
 //! | `access` | who reads and who writes |
 
 mod access;
 mod admission;
 mod amend;
 mod carry;
+mod dispute;
 mod enact;
 mod manage;
 mod own;

@@ -1,7 +1,6 @@
 //! Offers: a node hands a sequencer entries that no session would bring it (`CLO-15`). The client learns only which of
-//! its own entries the sequencer lacks, and the hashes of those without text,
-//! so it need not be one that may read the topic. In a granted topic, the owner takes
-//! the place of the sequencer (`ENT-242`).
+//! its own entries the sequencer lacks, and the hashes of those without text, so it need not be one that may read the topic.
+//! In a granted topic, the owner takes the place of the sequencer (`ENT-242`).
 //!
 //! ```text
 //! client                        sequencer

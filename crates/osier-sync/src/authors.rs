@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::Arc};
 
-use osier_core::{MemberId, NodeId, Timestamp, TopicId};
+use osier_core::{Entry, MemberId, NodeId, Timestamp, TopicId};
 use osier_roster::Log;
 
 /// Cheap to clone and to compare.
@@ -41,6 +41,11 @@ impl Authors {
             Self::Nodes(_) => None,
             Self::Members(log) => log.roster().topics().get(&topic)?.loss.before(),
         }
+    }
+
+    /// Whether an entry's content must not be shown until a person has decided about its retraction (`CLO-17`).
+    pub fn disputes(&self, entry: &Entry) -> bool {
+        matches!(self, Self::Members(log) if log.roster().disputes(entry))
     }
 
     /// Whether a retraction by `signer` counts for what `author` has written.

@@ -8,6 +8,7 @@ use std::{
 use osier_core::{
     CutSpan, EntryHash, Head, KeyCache, NodeId, Retraction, Seq, SignedEntry, WireEntry,
 };
+use osier_roster::limit::DISPUTED_MAX;
 use osier_session::{View, ViewError};
 
 pub(crate) type Tip = (Seq, EntryHash);
@@ -80,18 +81,18 @@ impl<'a> Held<'a> {
             .and_then(|target| self.place_of(target)))
     }
 
-    /// How many of these entries retract something else than a held entry of their author.
-    pub(crate) fn foreign_retractions(&self, places: &[Tip]) -> Result<u64, ViewError> {
-        let mut count = 0;
+    /// What these entries retract, other than held entries of their author.
+    pub(crate) fn foreign_targets(&self, places: &[Tip]) -> Result<BTreeSet<EntryHash>, ViewError> {
+        let mut targets = BTreeSet::new();
         for place in places {
-            if self
-                .target_of(*place)?
-                .is_some_and(|target| self.place_of(target).is_none())
+            if targets.len() < DISPUTED_MAX
+                && let Some(target) = self.target_of(*place)?
+                && self.place_of(target).is_none()
             {
-                count += 1;
+                targets.insert(target);
             }
         }
-        Ok(count)
+        Ok(targets)
     }
 
     fn target_of(&self, place: Tip) -> Result<Option<EntryHash>, ViewError> {
@@ -195,4 +196,17 @@ fn parse(stored: WireEntry) -> Result<SignedEntry, ViewError> {
         doing: "reading a chain",
         cause: error.to_string(),
     })
+}
+
+/// Whether a device has retracted entries of others beyond its cut. No server may have seen that (`CLO-17`).
+pub fn retracts_beyond_cut(view: &dyn View, device: NodeId) -> Result<bool, ViewError> {
+    let Some(cut) = view.cut(&device)? else {
+        return Ok(false);
+    };
+    let held = Held::read(view, device)?;
+    let beyond: Vec<Tip> = held
+        .places()
+        .filter(|(seq, hash)| !cut.covers(*seq, *hash))
+        .collect();
+    Ok(!held.foreign_targets(&beyond)?.is_empty())
 }

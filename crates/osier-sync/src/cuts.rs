@@ -18,6 +18,8 @@ pub(crate) enum CutQuestion {
         topic: TopicId,
         device: NodeId,
         known: Vec<Tip>,
+        /// Whether what is set aside stays outside the cut (`CLO-17`).
+        is_disputed: bool,
     },
     Review(Review),
 }
@@ -55,10 +57,14 @@ pub(crate) fn read(
                 topic,
                 device,
                 known,
+                is_disputed,
             } => {
                 let view = source.view(*topic)?;
                 let held = Held::read(&*view, *device)?;
-                let (spans, _) = held.spans_from(held.places().chain(known.iter().copied()))?;
+                let counted = held
+                    .places()
+                    .filter(|(_, hash)| !is_disputed || !held.is_set_aside(hash));
+                let (spans, _) = held.spans_from(counted.chain(known.iter().copied()))?;
                 revisions.push(Revision {
                     topic: *topic,
                     device: *device,
@@ -137,7 +143,7 @@ impl Review {
             .collect();
         let beyond = Beyond {
             entries: uncounted.len() as u64,
-            erases: held.foreign_retractions(&uncounted)?,
+            erases: held.foreign_targets(&uncounted)?,
             cut: cut_of(held.spans_from(held.places().chain(cut.tips()))?.0),
         };
         let is_worth_taking = beyond.entries > 0 && beyond.cut != revised;
@@ -151,7 +157,7 @@ fn all_beyond(held: &Held<'_>) -> Result<Option<Beyond>, ViewError> {
     let places: Vec<Tip> = held.places().collect();
     let beyond = Beyond {
         entries: places.len() as u64,
-        erases: held.foreign_retractions(&places)?,
+        erases: held.foreign_targets(&places)?,
         cut: Cut::new(spans, CUT_SPANS_MAX),
     };
     Ok((beyond.entries > 0).then_some(beyond))

@@ -8,7 +8,10 @@ pub use osier_core as core;
 pub use osier_runtime::{Health, RelayUse, random_bytes};
 pub use osier_session as session;
 pub use osier_store as store;
-pub use osier_sync::limit::{AWAKE_CHECK_EVERY, SLEEP_MIN};
+pub use osier_sync::{
+    Authors,
+    limit::{AWAKE_CHECK_EVERY, SLEEP_MIN},
+};
 pub use redb;
 
 pub use crate::{

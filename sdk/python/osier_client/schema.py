@@ -250,7 +250,7 @@ class SetAside(TypedDict):
     device: Hex
     dismissed: bool
     entries: int
-    erases: int
+    erases: list[Hex]
     member: Hex
     topic: Hex
 

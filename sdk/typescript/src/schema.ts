@@ -875,11 +875,8 @@ export interface components {
             dismissed: boolean;
             /** Format: int64 */
             entries: number;
-            /**
-             * Format: int64
-             * @description How many of them would erase what the member's other devices wrote.
-             */
-            erases: number;
+            /** @description The messages and values of other devices that they retract. Those are withheld until an admin decides. */
+            erases: components["schemas"]["Hex"][];
             member: components["schemas"]["Hex"];
             topic: components["schemas"]["Hex"];
         };

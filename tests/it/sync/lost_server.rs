@@ -188,7 +188,7 @@ fn a_removal_undoes_no_retraction() {
     });
 }
 
-/// CLO-16.
+/// CLO-17.
 #[test]
 fn an_admin_is_told_what_taking_would_erase() {
     let club = Club::found();
@@ -211,10 +211,10 @@ fn an_admin_is_told_what_taking_would_erase() {
     owner.ok(&["space", "keep-devices", "club"]);
     let [phone, peer] = holders.map(Node::start_in);
     wait_until("the owner is told", || {
-        roster(&owner)["set_aside"][0]["erases"] == 1
+        roster(&owner)["set_aside"][0]["erases"][0].is_string()
     });
     assert!(owner.ok(&["status"]).contains("Taking them erases 1 of"));
-    assert!(has(&owner, "minutes"));
+    assert!(!has(&owner, "minutes") && !page(&owner).to_string().contains("minutes"));
 
     wait_until("the phone knows", || {
         roster(&phone)["membership"] == "removed"
@@ -238,7 +238,9 @@ fn an_admin_is_told_what_taking_would_erase() {
         "--dismiss",
         "1",
     ]);
-    wait_until("the text returns", || has(&peer, "minutes"));
+    wait_until("the text returns", || {
+        has(&peer, "minutes") && has(&owner, "minutes")
+    });
     let link = owner.ok(&["space", "device-link", "club"]);
     let refusal = run(&phone.data(), &["space", "join", link.trim()]);
     assert!(
@@ -246,6 +248,36 @@ fn an_admin_is_told_what_taking_would_erase() {
         "{refusal:?}"
     );
     peer.ok(&["check"]);
+}
+
+/// CLO-17.
+#[test]
+fn a_recovered_device_does_not_deliver_a_thiefs_retraction() {
+    let club = Club::found();
+    let link = || club.owner.ok(&["space", "device-link", "club"]);
+    for role in ["peer", "light"] {
+        let phone = Node::start();
+        phone.ok(&["space", "join", link().trim(), "--role", role]);
+        let message = club.owner.ok(&["publish", TOPIC, "--text", role]);
+        wait_until("it has spread", || has(&phone, role));
+        let stolen = phone.stop();
+        ok(
+            &stolen.path(),
+            &["retract", TOPIC, message.split_whitespace().last().unwrap()],
+        );
+        club.owner.ok(&["space", "keep-devices", "club"]);
+
+        let phone = Node::start_in(stolen);
+        wait_until("the phone knows", || {
+            roster(&phone)["membership"] == "removed"
+        });
+        let refusal = run(&phone.data(), &["space", "join", link().trim()]);
+        assert!(
+            String::from_utf8_lossy(&refusal.stderr).contains("would erase"),
+            "{refusal:?}"
+        );
+        assert!(has(&club.server, role));
+    }
 }
 
 /// CMP-228, STO-231.

@@ -54,8 +54,7 @@ pub(crate) async fn page(
     let mut entries = Vec::with_capacity(found.entries.len());
     let authors = topic.authors()?;
     for (at, entry) in &found.entries {
-        let member = authors.member_of(entry.signer());
-        entries.push(visible::show_without(&shared, entry, member, *at, hide)?);
+        entries.push(visible::show_logged(&shared, entry, &authors, *at, hide)?);
     }
     let next = match found.next {
         Order::Arrival { after } => after.to_string(),

@@ -37,6 +37,11 @@ impl Dropped {
         self.bringer == Bringer::Witness
     }
 
+    /// Whether the branch has set aside retractions of this device that would erase what others wrote.
+    pub fn disputes(&self, topic: TopicId, device: NodeId) -> bool {
+        self.chain.roster.is_eraser(topic, device)
+    }
+
     /// The entries that a dropped cut has kept. They precede the device's removal.
     pub fn tips(&self, topic: TopicId, device: NodeId) -> Vec<(Seq, EntryHash)> {
         match self.chain.roster.write_access(topic, device) {
@@ -96,7 +101,19 @@ impl Log {
         is_repeated && !is_awaited || roster.has_answered(dropped.hash())
     }
 
-    /// The messages whose text `node` must fetch again if it has erased them for a dropped record (`CLO-9`).
+    /// As the roster says, except that a lost removal goes on holding back a device's disputed retractions (`CLO-17`).
+    pub fn write_access(&self, topic: TopicId, device: NodeId) -> WriteAccess {
+        let present = self.roster().write_access(topic, device);
+        for loss in self.losses.iter().filter(|loss| !loss.is_settled()) {
+            let dropped = &loss.dropped().roster;
+            if present == WriteAccess::All && dropped.is_eraser(topic, device) {
+                return dropped.write_access(topic, device);
+            }
+        }
+        present
+    }
+
+    /// The messages whose text `node` must fetch again if it has erased them for a dropped record (`CLO-17`).
     ///
     /// A member waits for the owner's decision. An archive does not, because it may become the only one before that.
     pub fn reinstated(&self, topic: TopicId, node: NodeId) -> BTreeSet<EntryHash> {

@@ -1,6 +1,6 @@
 //! Whether a link may admit a device (`ROS-7`, `ROS-8`).
 
-use osier_core::{LinkKey, NodeId, Timestamp, TopicId};
+use osier_core::{LinkKey, NodeId, Timestamp};
 
 use super::{DeviceState, Link, LinkKind, Roster};
 use crate::{
@@ -21,9 +21,8 @@ impl Roster {
             return Err(Refusal::AlreadyMember);
         }
         let link = self.link_at(request.link().ok_or(Refusal::UnknownLink)?, time)?;
-        let would_erase = |topic: &TopicId| self.erasers(*topic).any(|(of, ..)| of == device);
-        if self.author_of(device).is_some() && self.topics.keys().any(would_erase) {
-            return Err(Refusal::WouldErase);
+        if self.author_of(device).is_some() {
+            self.require_no_eraser(&|other| other == device)?;
         }
         match (request.change(), link.kind) {
             (Change::Join { recovery, .. }, LinkKind::Invite { uses, position, .. }) => {

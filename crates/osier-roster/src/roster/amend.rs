@@ -309,25 +309,6 @@ impl Roster {
         })
     }
 
-    /// The same, for the devices whose entries would erase those of others.
-    pub fn erasers(&self, topic: TopicId) -> impl Iterator<Item = (NodeId, &Beyond, bool)> {
-        self.set_aside(topic)
-            .filter(|(_, beyond, _)| beyond.erases > 0)
-    }
-
-    /// How many retractions a person has decided against. Some nodes may have applied them.
-    pub fn rejected_retractions(&self, topic: TopicId) -> u64 {
-        let of_admins = self
-            .unrepeated_retractions()
-            .filter(|(dropped, of, _)| *of == topic && self.has_settled(*dropped));
-        let dismissed = self
-            .erasers(topic)
-            .filter(|(.., is_dismissed)| *is_dismissed);
-        dismissed.fold(of_admins.count() as u64, |sum, (_, beyond, _)| {
-            sum.saturating_add(beyond.erases)
-        })
-    }
-
     /// Whether a replaced sequencer has yet to hand something over.
     pub fn awaits_handover(&self) -> bool {
         self.topics.values().any(|topic| topic.loss.awaits_any())

@@ -123,6 +123,11 @@ impl Roster {
             unreachable!("`signer` has sorted the changes");
         };
         require_effect(!records.is_subset(&self.accepted_losses))?;
+        self.require_no_eraser(&|device| {
+            self.suspensions
+                .get(&Grant::Device(device))
+                .is_some_and(|suspension| records.contains(&suspension.removal))
+        })?;
         Ok(BTreeSet::new())
     }
 

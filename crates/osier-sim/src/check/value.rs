@@ -167,7 +167,9 @@ impl<'r> ValueLog<'r> {
                     && key_of(entry).as_ref() == Some(&value.key)
                     && value.mark > Mark::of(entry)
             });
-            if self.is_set(entry) && is_on_page && !is_ended && !is_replaced {
+            let is_withheld = shown.withheld > 0
+                && matches!(self.authorship, Authorship::Members(roster, _) if roster.disputes(entry));
+            if self.is_set(entry) && is_on_page && !is_withheld && !is_ended && !is_replaced {
                 wrong.push(WrongValue::Lacks(entry.hash()));
             }
         }

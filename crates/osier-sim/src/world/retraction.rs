@@ -42,7 +42,7 @@ impl World {
         }
     }
 
-    /// An entry whose text returns moves in the log, like one that has arrived without it (`CLO-9`).
+    /// An entry whose text returns moves in the log, like one that has arrived without it (`CLO-17`).
     pub(super) fn note_reinstated(&mut self, node: NodeIndex, commit: &Commit) {
         for note in &commit.notes {
             let view = || self.nodes[node].storage.view(commit.topic);

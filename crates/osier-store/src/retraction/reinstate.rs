@@ -1,4 +1,4 @@
-//! Lists text as missing that was erased for a record which the space has not taken (`CLO-9`).
+//! Lists text as missing that was erased for a record which the space has not taken (`CLO-17`).
 
 use osier_core::{EntryHash, NodeId, Retraction, Seq};
 

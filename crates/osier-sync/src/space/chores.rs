@@ -282,6 +282,7 @@ impl Space {
                 topic,
                 device,
                 known: dropped.tips(topic, device),
+                is_disputed: dropped.disputes(topic, device),
             };
             return Some(Cutting {
                 questions: writers.into_iter().map(question).collect(),
@@ -324,7 +325,7 @@ impl Space {
                 + revision
                     .beyond
                     .as_ref()
-                    .map_or(0, |beyond| beyond.cut.spans().len());
+                    .map_or(0, |beyond| beyond.cut.spans().len() + beyond.erases.len());
             if spans > RECORD_SPANS_MAX {
                 self.chores.plan_review([revision.topic], now);
             }

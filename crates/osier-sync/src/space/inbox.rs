@@ -201,6 +201,7 @@ impl Space {
                     topic,
                     device,
                     known: Vec::new(),
+                    is_disputed: false,
                 };
                 return Some(Cutting {
                     purpose: Purpose::Request(from, Box::new(request)),

@@ -248,6 +248,9 @@ impl Composer {
         message.is_pending = self.own().is_pending(&message.entry);
         message.is_undelivered = self.own().is_undelivered(&message.entry);
         message.member = self.authors.member_of(message.author());
+        if message.removed.is_none() && self.authors.disputes(&message.entry) {
+            message.withhold();
+        }
     }
 
     /// The engine never reads the store, so it must be told which own messages are shown (`VAL-10`).

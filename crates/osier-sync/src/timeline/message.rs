@@ -38,7 +38,7 @@ pub enum Removal {
     Retracted,
     /// A Nostr relay has erased its events.
     Dropped(DropReason),
-    /// It arrived without its content, and nothing here explains why.
+    /// It arrived without its content, and nothing here explains why. Or an admin has yet to decide about its retraction.
     Withheld,
 }
 
@@ -94,6 +94,12 @@ impl Message {
     pub(super) fn retract(&mut self) {
         self.entry = Retraction::erase(&self.entry);
         self.removed = Some(Removal::Retracted);
+    }
+
+    /// Hides the content of a copy that is about to be shown.
+    pub(super) fn withhold(&mut self) {
+        self.entry = Retraction::erase(&self.entry);
+        self.removed = Some(Removal::Withheld);
     }
 
     /// The hash of its entry.

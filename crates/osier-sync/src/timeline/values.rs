@@ -172,7 +172,10 @@ fn show(set: &ValueSet, sources: &Sources<'_>) -> Values {
     let mut by_key = BTreeMap::new();
     let mut withheld = 0;
     for value in standing {
-        let Some(content) = value.content() else {
+        let Some(content) = value
+            .content()
+            .filter(|_| !sources.authors.disputes(value.entry()))
+        else {
             withheld += 1;
             continue;
         };

@@ -107,9 +107,9 @@ impl Closed {
 
     /// `None` for a node that the roster has never listed as a device or a stray.
     pub(super) fn write_access(&self, node: NodeId) -> Option<WriteAccess> {
-        let roster = self.log.as_ref()?.roster();
-        roster.author_of(node)?;
-        Some(roster.write_access(self.audience.topic(), node))
+        let log = self.log.as_ref()?;
+        log.roster().author_of(node)?;
+        Some(log.write_access(self.audience.topic(), node))
     }
 
     pub(super) fn write_refusal(&self, me: NodeId) -> Option<RosterError> {

@@ -1,5 +1,7 @@
 //! When a node offers what it has set aside to the *collector*: a sequencer (`CLO-15`), or the owner of a granted topic
-//! (`ENT-242`). A former sequencer offers all that it has. A light node that acts as a replay node offers an archive its own entries (`LGT-17`).
+//! (`ENT-242`). A former sequencer offers all that it has.
+//!
+//! A light node that acts as a replay node offers an archive its own entries (`LGT-17`).
 
 use osier_core::{Duration, Instant, NodeId, RecordHash, RequestId, Role, StoreId, Writing};
 use osier_session::{ClientEnd, OfferScope, RefuseReason};
@@ -40,7 +42,7 @@ struct Occasion {
     term: Option<RecordHash>,
     /// The collector's store and run. After any start, it may have lost what it had set aside.
     run: Option<(StoreId, u64)>,
-    rejected_retractions: u64,
+    rejected_retractions: usize,
     changes: u64,
 }
 

@@ -76,7 +76,7 @@ fn set_aside(out: Output, roster: &Roster) -> String {
                 listed.device.short().to_owned(),
                 listed.member.short().to_owned(),
                 state.to_owned(),
-                listed.erases.to_string(),
+                listed.erases.len().to_string(),
             ],
         )
     });

@@ -8,6 +8,9 @@ use crate::{
     text::{list, one_line},
 };
 
+/// The hashes in one notice. `osier --json space members` has all.
+const NAMED_MAX: usize = 10;
+
 /// `control` is the control topic of a closed space.
 pub(in crate::command) fn notices(node: &Client, control: &Topic) -> Vec<String> {
     let name = one_line(&control.name);
@@ -96,10 +99,11 @@ pub(super) fn of_roster(space: &str, roster: &Roster) -> Vec<String> {
             .find(|topic| topic.id == listed.topic)
             .map_or("", |topic| &topic.name);
         let (topic, device, count) = (listed.topic.short(), listed.device.short(), listed.entries);
-        let erases = match listed.erases {
-            0 => String::new(),
-            count => format!(
-                " Taking them erases {count} of the messages and values that its member's other devices wrote."
+        let erases = match list(listed.erases.iter().take(NAMED_MAX).map(Hex::short)) {
+            None => String::new(),
+            Some(first) => format!(
+                " Taking them erases {} of the messages and values that its member's other devices wrote, among them {first}. Those are withheld until you decide.",
+                listed.erases.len()
             ),
         };
         notices.push(format!("Messages of the device {device} in {topic_name:?} are not shown: its access has ended, or was lost with a server. Edits may be among them.{erases} If you trust them, run `osier space settle {space} {topic} {device} --take {count}`; otherwise use --dismiss."));

@@ -73,7 +73,10 @@ impl Closed {
         };
         let scope = if may_be_awaited {
             OfferScope::Everything
-        } else if !roster.is_upgraded() || !self.audience.admits(sequencer) {
+        } else if !roster.is_upgraded()
+            || !self.audience.admits(sequencer)
+            || log.halt() == Some(Halt::LostRemoval)
+        {
             return None;
         } else if self.rejected_retractions() > 0 {
             OfferScope::Text
@@ -83,7 +86,7 @@ impl Closed {
         Some((sequencer, scope, Some(log.latest_term().hash())))
     }
 
-    pub(in crate::topic) const fn rejected_retractions(&self) -> u64 {
+    pub(in crate::topic) const fn rejected_retractions(&self) -> usize {
         self.intake.rejected_retractions()
     }
 

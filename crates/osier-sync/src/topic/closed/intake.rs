@@ -36,7 +36,7 @@ pub(super) struct Intake {
     /// The devices of each [`Note::Dismissed`] since the start, unless their access has changed again.
     dismissed: BTreeSet<NodeId>,
     /// Of the applied roster. Every event asks for it.
-    rejected_retractions: u64,
+    rejected_retractions: usize,
     freeze: Freeze,
     /// The last commit with entries that was in flight when the freeze began.
     before_freeze: Option<BatchId>,
@@ -81,7 +81,7 @@ impl Intake {
         self.has_failed
     }
 
-    pub(super) const fn rejected_retractions(&self) -> u64 {
+    pub(super) const fn rejected_retractions(&self) -> usize {
         self.rejected_retractions
     }
 
@@ -97,7 +97,7 @@ impl Intake {
         };
         let mut notes = Vec::new();
         for author in self.affected_authors(log) {
-            let access = log.roster().write_access(topic, author);
+            let access = log.write_access(topic, author);
             if self.access[&author].as_ref() != Some(&access) {
                 notes.push(Note::Access(author, access));
             }
@@ -126,6 +126,7 @@ impl Intake {
     fn affected_authors(&self, log: &Log) -> BTreeSet<NodeId> {
         let applied = self.applied.as_ref().filter(|applied| {
             !self.has_failed
+                && applied.halt() == log.halt()
                 && applied.roster().last_decision() == log.roster().last_decision()
                 && log.contains(applied.roster().head())
         });

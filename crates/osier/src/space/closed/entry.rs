@@ -4,10 +4,12 @@ use osier_core::{LinkKey, MemberId, Role, ServerToken, SpaceLink, Ticket, TopicS
 use osier_roster::{LinkKind, Server, TermDraft};
 use osier_runtime::{random_bytes, wall_clock};
 use osier_status::RosterError;
-use osier_sync::{RosterCommand, has_joined};
+use osier_sync::{RosterCommand, has_joined, retracts_beyond_cut};
 
 use super::{refused, roster_error, servers::server_of};
-use crate::{Error, JoinOptions, Osier, Result, Space, light::JoinRole, node::JoinPlan};
+use crate::{
+    Error, JoinOptions, Membership, Osier, Result, Space, light::JoinRole, node::JoinPlan,
+};
 
 impl Osier {
     /// Creates a *closed space*, whose topics go only to the devices of its members. This node's person is its owner.
@@ -163,6 +165,7 @@ impl Space {
         {
             return Ok(());
         }
+        self.require_harmless_return().await?;
         let seed = random_bytes()?;
         self.keep_seed(seed).await?;
         let join = RosterCommand::Join {
@@ -171,6 +174,26 @@ impl Space {
             recovery: LinkKey::of(&SpaceLink::secret_of(&seed)),
         };
         self.command(join).await.map(drop)
+    }
+
+    /// A thief may have written on a removed device, and all of that would count (`CLO-17`).
+    async fn require_harmless_return(&self) -> Result<()> {
+        let me = self.node.id();
+        if !self.log().is_ok_and(|log| {
+            log.roster().is_upgraded() && Membership::of(&log, me) == Membership::Removed
+        }) {
+            return Ok(());
+        }
+        for topic in self.joined_topics()? {
+            if topic
+                .read(move |view| retracts_beyond_cut(view, me).map_err(Error::read))
+                .await?
+            {
+                let why = "this removed device has retractions, and its return would erase what other devices wrote; use the link on a new node";
+                return Err(refused(RosterError::NotPermitted(why.to_owned())));
+            }
+        }
+        Ok(())
     }
 
     /// A node stays the device of its member, so another member's link has not done what its holder expects.

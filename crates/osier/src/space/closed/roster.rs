@@ -2,7 +2,7 @@
 
 use std::{future::pending, time::Duration};
 
-use osier_core::{LinkKey, MemberId, NodeId, Timestamp, TopicId, Writing};
+use osier_core::{EntryHash, LinkKey, MemberId, NodeId, Timestamp, TopicId, Writing};
 use osier_roster::{LinkKind, Log, Readers};
 use osier_runtime::{Rosters, wall_clock};
 use tokio::sync::watch;
@@ -66,8 +66,8 @@ pub struct SetAside {
     pub member: MemberId,
     /// How many there are.
     pub entries: u64,
-    /// How many of them are retractions, which would erase what the member's other devices wrote.
-    pub erases: u64,
+    /// The messages and values of the member's other devices that they retract. Those are withheld until an admin decides.
+    pub erases: Vec<EntryHash>,
     /// Whether an admin has declined them.
     pub is_dismissed: bool,
 }
@@ -269,7 +269,7 @@ impl SetAside {
                     device,
                     member,
                     entries: beyond.entries,
-                    erases: beyond.erases,
+                    erases: beyond.erases.iter().copied().collect(),
                     is_dismissed,
                 }));
             }

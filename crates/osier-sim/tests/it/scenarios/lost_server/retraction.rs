@@ -2,7 +2,7 @@
 
 use osier_core::{EntryHash, MemberId};
 use osier_roster::Change;
-use osier_sim::{Action, NodeSpec, SEC, World};
+use osier_sim::{Action, NodeSpec, Person, SEC, World};
 
 use super::{
     AUTHOR, SERVER, SPARE, WITNESS, bring_back, club, club_with, first_message, left_to_admins,
@@ -112,7 +112,7 @@ fn reject_proposals(world: &mut World) {
     no_violation(world);
 }
 
-/// `CLO-9`.
+/// `CLO-17`.
 #[test]
 fn text_returns_where_a_retraction_was_applied_that_the_owner_has_rejected() {
     for (witness, moves_back_first, offloads) in [
@@ -170,7 +170,7 @@ fn the_last_copy_of_a_wrongly_retracted_text_returns_from_its_author() {
     }
 }
 
-/// `CLO-9`.
+/// `CLO-17`.
 #[test]
 fn text_returns_when_the_retraction_of_a_stolen_device_is_dismissed() {
     for witness in [NodeSpec::peer(), NodeSpec::replay(10), NodeSpec::light(10)] {
@@ -208,4 +208,54 @@ fn text_returns_when_the_retraction_of_a_stolen_device_is_dismissed() {
             [true, true]
         );
     }
+}
+
+/// `CLO-17`. The witness is a stolen device of the owner.
+#[test]
+fn a_disputed_retraction_erases_nothing_when_the_removal_is_lost() {
+    let mut world = club(NodeSpec {
+        person: Person::SameAs(SERVER),
+        ..NodeSpec::peer()
+    });
+    write(&mut world, SERVER, 1);
+    let (topic, message) = (world.topic(0), first_message(&world));
+    world.stop(SERVER);
+    world.retract(WITNESS, 0, message);
+    world.run_for(30 * SEC);
+    stop_all(&mut world);
+    world.start(SERVER);
+    world.change_roster(
+        SERVER,
+        Change::KeepDevices([SERVER, SPARE].map(|node| world.node_id(node)).into()),
+    );
+    bring_back(&mut world, AUTHOR);
+    replace(&mut world);
+    bring_back(&mut world, SERVER);
+    assert_eq!(
+        [SERVER, SPARE].map(|node| world.has_text(node, topic, &message)),
+        [true, true]
+    );
+
+    let timeline = world.open_timeline(SPARE, 0, None, 10);
+    world.run_for(SEC);
+    assert_eq!(world.screen(timeline).messages[0].text(), None);
+    let lost = roster(&world, SPARE)
+        .suspensions()
+        .map(|(_, record)| record)
+        .collect();
+    let refusal = world
+        .try_change(SPARE, Change::AcceptLoss(lost))
+        .unwrap_err();
+    assert!(refusal.to_string().contains("would erase"), "{refusal}");
+    world.change_roster(
+        SPARE,
+        Change::Settle {
+            topic,
+            device: world.node_id(WITNESS),
+            entries: 1,
+            takes: false,
+        },
+    );
+    world.run_for(SEC);
+    assert!(world.screen(timeline).messages[0].text().is_some());
 }
