@@ -198,11 +198,9 @@ fn parse(stored: WireEntry) -> Result<SignedEntry, ViewError> {
     })
 }
 
-/// Whether a device has retracted entries of others beyond its cut. No server may have seen that (`CLO-17`).
+/// Whether a device has retracted entries of others beyond its cut, or at all if the store knows no cut (`CLO-17`).
 pub fn retracts_beyond_cut(view: &dyn View, device: NodeId) -> Result<bool, ViewError> {
-    let Some(cut) = view.cut(&device)? else {
-        return Ok(false);
-    };
+    let cut = view.cut(&device)?.unwrap_or_default();
     let held = Held::read(view, device)?;
     let beyond: Vec<Tip> = held
         .places()

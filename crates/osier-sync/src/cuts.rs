@@ -105,6 +105,11 @@ impl Review {
             } else {
                 (cut, None)
             };
+            let is_same_cut =
+                roster.write_access(self.topic, device) == WriteAccess::UpTo(cut.clone());
+            if is_same_cut && self.would_end_dispute(device, beyond.as_ref()) {
+                continue;
+            }
             revisions.push(Revision {
                 topic: self.topic,
                 device,
@@ -114,6 +119,14 @@ impl Review {
         }
         revisions.retain(|revision| roster.permit_revision(revision).is_ok());
         Ok(revisions)
+    }
+
+    /// A new sequencer may lack retractions that an earlier one has named. Only a person ends their dispute (`CLO-17`).
+    fn would_end_dispute(&self, device: NodeId, found: Option<&Beyond>) -> bool {
+        let mut named = self.log.roster().erasers(self.topic);
+        named.any(|(of, named, _)| {
+            of == device && found.is_none_or(|found| found.erases.len() < named.erases.len())
+        })
     }
 
     fn revise(&self, held: &Held<'_>, cut: &Cut) -> Result<(Cut, Option<Beyond>), ViewError> {

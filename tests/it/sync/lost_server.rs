@@ -267,11 +267,9 @@ fn a_recovered_device_does_not_deliver_a_thiefs_retraction() {
         );
         club.owner.ok(&["space", "keep-devices", "club"]);
 
+        let way_back = link();
         let phone = Node::start_in(stolen);
-        wait_until("the phone knows", || {
-            roster(&phone)["membership"] == "removed"
-        });
-        let refusal = run(&phone.data(), &["space", "join", link().trim()]);
+        let refusal = run(&phone.data(), &["space", "join", way_back.trim()]);
         assert!(
             String::from_utf8_lossy(&refusal.stderr).contains("would erase"),
             "{refusal:?}"

@@ -176,7 +176,7 @@ pub(super) fn run(context: &Context, command: ClosedCommand) -> Result {
         }
         for removal in before.suspended {
             context.out.note(one_line(&format!(
-                "lifting the suspension for this: {}",
+                "asking to lift the suspension for this: {}",
                 removal.text
             )));
         }
@@ -257,7 +257,9 @@ fn outcome(space: &str, change: &Change, devices: &[Hex], roster: &Roster) -> St
             "the readers of {topic} get those messages of {node}, and apply its retractions"
         ),
         Action::DismissSetAside => {
-            format!("those messages of {node} stay aside; you can still take them")
+            format!(
+                "those messages of {node} stay aside, and what they retract is shown again; you can still take them"
+            )
         }
         Action::DismissLoss => {
             format!("{space} no longer shows the loss; what turns up later is still taken")

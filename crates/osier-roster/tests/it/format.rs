@@ -286,7 +286,9 @@ fn extended_records() -> Vec<(&'static str, Fields)> {
                 .then(&writer())
                 .then(&cut_above(4))
                 .field("beyond it: two entries", [1, 2])
-                .then(&cut_above(2)),
+                .then(&cut_above(2))
+                .field("they retract one entry", [1])
+                .field("its hash", [0x7a; 32]),
         ),
         (
             "a suspension",

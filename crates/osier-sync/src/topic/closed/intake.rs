@@ -246,9 +246,14 @@ impl Topic {
             return;
         };
         if closed.intake.due_notes(cx.topic, log, cx.me).is_empty() {
-            closed.intake.applied = Some(Arc::clone(log));
+            let before = closed.intake.applied.replace(Arc::clone(log));
             closed.intake.has_failed = false;
             closed.intake.rejected_retractions = log.roster().rejected_retractions(cx.topic);
+            // An admin may have taken entries that this node lacks, whose span must shrink.
+            let erasers = |log: &Log| log.roster().erasers(cx.topic).count();
+            if before.is_some_and(|before| erasers(&before) > erasers(log)) {
+                closed.note_set_aside();
+            }
         } else {
             self.commit(Vec::new(), Origin::Roster, cx);
         }

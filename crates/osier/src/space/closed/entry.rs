@@ -1,15 +1,21 @@
 //! Founding a closed space, and joining one by a link.
 
+use std::time::Duration;
+
 use osier_core::{LinkKey, MemberId, Role, ServerToken, SpaceLink, Ticket, TopicSecret};
 use osier_roster::{LinkKind, Server, TermDraft};
 use osier_runtime::{random_bytes, wall_clock};
 use osier_status::RosterError;
 use osier_sync::{RosterCommand, has_joined, retracts_beyond_cut};
+use osier_task::{Instant, sleep};
 
 use super::{refused, roster_error, servers::server_of};
 use crate::{
     Error, JoinOptions, Membership, Osier, Result, Space, light::JoinRole, node::JoinPlan,
 };
+
+/// Enough for a node that has just started to get the roster.
+const REMOVAL_WAIT_MAX: Duration = Duration::from_secs(10);
 
 impl Osier {
     /// Creates a *closed space*, whose topics go only to the devices of its members. This node's person is its owner.
@@ -159,13 +165,13 @@ impl Osier {
 
 impl Space {
     pub(super) async fn admit(&self, link: &SpaceLink) -> Result<()> {
+        self.require_harmless_return(link).await?;
         if self
             .log()
             .is_ok_and(|log| has_joined(&log, self.node.id(), link.record()))
         {
             return Ok(());
         }
-        self.require_harmless_return().await?;
         let seed = random_bytes()?;
         self.keep_seed(seed).await?;
         let join = RosterCommand::Join {
@@ -177,23 +183,41 @@ impl Space {
     }
 
     /// A thief may have written on a removed device, and all of that would count (`CLO-17`).
-    async fn require_harmless_return(&self) -> Result<()> {
-        let me = self.node.id();
-        if !self.log().is_ok_and(|log| {
-            log.roster().is_upgraded() && Membership::of(&log, me) == Membership::Removed
-        }) {
-            return Ok(());
+    pub(super) async fn require_harmless_return(&self, link: &SpaceLink) -> Result<()> {
+        let deadline = Instant::now() + REMOVAL_WAIT_MAX;
+        while let Ok(log) = self.log()
+            && log.roster().is_upgraded()
+        {
+            let is_removed = Membership::of(&log, self.node.id()) == Membership::Removed;
+            // A link that is newer than the roster may follow a removal.
+            let may_be_removed = is_removed || !log.contains(link.record());
+            if !may_be_removed || !self.has_retracted_for_others().await? {
+                break;
+            }
+            if is_removed {
+                let why = "this removed device has retractions, and its return would erase what other devices wrote; use the link on a new node";
+                return Err(refused(RosterError::NotPermitted(why.to_owned())));
+            }
+            if Instant::now() >= deadline {
+                let why = "this device cannot find out whether it was removed, in which case its return would erase what other devices wrote; use the link on a new node";
+                return Err(refused(RosterError::Unavailable(why.to_owned())));
+            }
+            sleep(REMOVAL_WAIT_MAX / 20).await;
         }
+        Ok(())
+    }
+
+    async fn has_retracted_for_others(&self) -> Result<bool> {
+        let me = self.node.id();
         for topic in self.joined_topics()? {
             if topic
                 .read(move |view| retracts_beyond_cut(view, me).map_err(Error::read))
                 .await?
             {
-                let why = "this removed device has retractions, and its return would erase what other devices wrote; use the link on a new node";
-                return Err(refused(RosterError::NotPermitted(why.to_owned())));
+                return Ok(true);
             }
         }
-        Ok(())
+        Ok(false)
     }
 
     /// A node stays the device of its member, so another member's link has not done what its holder expects.

@@ -192,6 +192,8 @@ impl Space {
     }
 
     async fn replace_server(&self, recovery: &SpaceLink, token: &ServerToken) -> Result<()> {
+        // A refusal must come before the first term.
+        self.require_harmless_return(recovery).await?;
         let began = Instant::now();
         let mut replacement = Replacement::new(recovery.secret(), server_of(token));
         while let Some(step) = replacement.next(began.elapsed()) {

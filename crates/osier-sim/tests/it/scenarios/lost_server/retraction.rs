@@ -1,12 +1,12 @@
 //! Retractions that a server has missed or lost.
 
-use osier_core::{EntryHash, MemberId};
+use osier_core::{EntryHash, MemberId, TopicId};
 use osier_roster::Change;
 use osier_sim::{Action, NodeSpec, Person, SEC, World};
 
 use super::{
     AUTHOR, SERVER, SPARE, WITNESS, bring_back, club, club_with, first_message, left_to_admins,
-    removal, replace, roll_back, roster, stop_all,
+    removal, replace, roll_back, roster, stop_all, take,
 };
 use crate::scenarios::support::{entries, no_violation, write};
 
@@ -210,9 +210,8 @@ fn text_returns_when_the_retraction_of_a_stolen_device_is_dismissed() {
     }
 }
 
-/// `CLO-17`. The witness is a stolen device of the owner.
-#[test]
-fn a_disputed_retraction_erases_nothing_when_the_removal_is_lost() {
+/// The witness is a stolen device of the owner. It has retracted the message, and the author has brought that to the server.
+fn with_dispute() -> (World, TopicId, EntryHash) {
     let mut world = club(NodeSpec {
         person: Person::SameAs(SERVER),
         ..NodeSpec::peer()
@@ -229,6 +228,28 @@ fn a_disputed_retraction_erases_nothing_when_the_removal_is_lost() {
         Change::KeepDevices([SERVER, SPARE].map(|node| world.node_id(node)).into()),
     );
     bring_back(&mut world, AUTHOR);
+    (world, topic, message)
+}
+
+/// `CLO-17`.
+#[test]
+fn a_dispute_outlives_the_server_that_has_the_retraction() {
+    let (mut world, topic, message) = with_dispute();
+    world.stop(AUTHOR);
+    bring_back(&mut world, SPARE);
+    replace(&mut world);
+    let timeline = world.open_timeline(SPARE, 0, None, 10);
+    world.run_for(60 * SEC);
+    assert_eq!(world.screen(timeline).messages[0].text(), None);
+    take(&mut world, SPARE, WITNESS, 1);
+    bring_back(&mut world, AUTHOR);
+    assert!(!world.has_text(SPARE, topic, &message));
+}
+
+/// `CLO-17`.
+#[test]
+fn a_disputed_retraction_erases_nothing_when_the_removal_is_lost() {
+    let (mut world, topic, message) = with_dispute();
     replace(&mut world);
     bring_back(&mut world, SERVER);
     assert_eq!(
