@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use iroh::endpoint::Connection;
 use osier_roster::Server;
 use osier_session::{CloseCode, HostRefusal, HostRequest, Message};
 use osier_status::{CommandError, RosterError};
@@ -50,6 +51,19 @@ async fn exchange(
 ) -> Result<Result<(), HostRefusal>, String> {
     connections.book().add_all(server.node, &server.addresses);
     let connection = connections.to(server.node).await?;
+    let answer = ask_on(connections, &connection, request.clone()).await;
+    if answer.is_ok() || connection.close_reason().is_none() {
+        return answer;
+    }
+    // The connection may have been to a process that was killed since. A server agrees again to what it has.
+    ask_on(connections, &connections.to(server.node).await?, request).await
+}
+
+async fn ask_on(
+    connections: &Connections,
+    connection: &Connection,
+    request: HostRequest,
+) -> Result<Result<(), HostRefusal>, String> {
     let opened = connection.open_bi().await;
     let (send, recv) = opened.map_err(|error| format!("the connection closed: {error}"))?;
     let mut wire = Wire::new(send, recv, Arc::clone(&connections.net().counters));
