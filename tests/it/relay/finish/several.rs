@@ -104,6 +104,10 @@ fn an_unfinished_import_counts_on_every_node_until_it_is_repeated_or_given_up() 
     }
     pipe(&first, 0..5);
     assert_eq!(until_finish(&second).ids.len(), 15);
+    assert!(!import(&program, &first, 10..12, CUT_OFF));
+    until_advised(&second, "import");
+    assert!(import(&program, &first, 10..20, ""));
+    assert_eq!(until_finish(&second).ids.len(), 15);
 
     assert!(!import(&program, &second, 30..31, CUT_OFF));
     let first = Node::start_in(first.stop());
