@@ -80,6 +80,13 @@ impl Cut {
         tips
     }
 
+    /// Whether one span of this cut [covers](Self::covers) all of another span.
+    pub fn contains(&self, part: &CutSpan) -> bool {
+        self.0.iter().any(|span| {
+            span.above_seq <= part.above_seq && (part.tip.0 < span.tip.0 || part.tip == span.tip)
+        })
+    }
+
     /// Whether an entry lies in a span. Only the links from the span's tip can show that it is no fork.
     pub fn covers(&self, seq: Seq, hash: EntryHash) -> bool {
         self.0

@@ -58,7 +58,7 @@ pub enum Note {
     Spare(NodeId),
     /// An admin has retracted this entry in that roster.
     Retracted(EntryHash),
-    /// That record was dropped and is not repeated, so the text is wanted again (`CLO-9`).
+    /// That record was dropped and is not repeated, so the text is wanted again (`CLO-17`).
     Reinstated(EntryHash),
     /// The same for what this device has retracted of others, by entries that are set aside.
     Dismissed(NodeId),

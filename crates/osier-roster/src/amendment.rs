@@ -3,10 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use osier_core::{Cut, EntryHash, MemberId, NodeId, RecordHash, TopicId};
+use osier_core::{Cut, EntryHash, MemberId, NodeId, RecordHash, TopicId, limit::CUT_SPANS_MAX};
 use serde::{Deserialize, Serialize};
 
-use crate::{change::NewTopic, grant::Grant, record::DeviceCut};
+use crate::{change::NewTopic, grant::Grant, limit::DISPUTED_MAX, record::DeviceCut};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Amendment {
@@ -61,6 +61,45 @@ pub struct Beyond {
     pub entries: u64,
     /// The cut if an admin takes them.
     pub cut: Cut,
-    /// What they retract of other devices, up to [`DISPUTED_MAX`](crate::limit::DISPUTED_MAX).
+    /// What they retract of other devices, up to [`DISPUTED_MAX`].
     pub erases: BTreeSet<EntryHash>,
+}
+
+impl Beyond {
+    /// What two sequencers have set aside. Only one that holds it all can tell the number.
+    #[must_use]
+    pub fn union(&self, other: &Self) -> Self {
+        let mut spans = other.cut.spans().to_vec();
+        // An unchanged result keeps a dismissal in force.
+        spans.retain(|span| !self.cut.contains(span));
+        spans.extend(self.cut.spans());
+        Self {
+            entries: self.entries.max(other.entries),
+            cut: Cut::new(spans, CUT_SPANS_MAX),
+            erases: self
+                .erases
+                .union(&other.erases)
+                .copied()
+                .take(DISPUTED_MAX)
+                .collect(),
+        }
+    }
+
+    /// For a device whose cut keeps all that is held.
+    pub fn nothing(cut: &Cut) -> Self {
+        Self {
+            entries: 0,
+            cut: cut.clone(),
+            erases: BTreeSet::new(),
+        }
+    }
+}
+
+impl Revision {
+    /// What is set aside, if it has disputed retractions (`CLO-17`).
+    pub(crate) fn dispute(&self) -> Option<&Beyond> {
+        self.beyond
+            .as_ref()
+            .filter(|beyond| !beyond.erases.is_empty())
+    }
 }

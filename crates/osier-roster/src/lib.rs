@@ -33,7 +33,7 @@ pub use change::{Change, NewTopic, Readers, Server, Voucher, Writers};
 pub use exchange::{Exchange, Handover, LinkProof, Submission};
 pub use grant::Grant;
 pub use journal::{JournalDamaged, Staged};
-pub use log::{Bringer, Dropped, Halt, Log, Position, Recipient, Rejection};
+pub use log::{Bringer, Dropped, Halt, Log, LostCut, Position, Recipient, Rejection};
 pub use record::{Body, DeviceCut, Record};
 pub use refusal::{Limited, LinkEnd, Refusal};
 pub use request::Request;

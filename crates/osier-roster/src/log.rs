@@ -16,7 +16,7 @@ use std::{
 use osier_core::{LinkKey, NodeId, RecordHash, Timestamp, TopicId, WriteAccess};
 
 pub use self::{
-    dropped::{Bringer, Dropped},
+    dropped::{Bringer, Dropped, LostCut},
     position::Position,
 };
 use self::{
@@ -323,7 +323,11 @@ impl Log {
     /// Whether anything of a topic may go to a node, by any path (`ROS-19`).
     pub fn may_receive(&self, topic: TopicId, node: NodeId) -> bool {
         let relies_on = |grant| self.relies_on(grant);
-        self.fork.is_none() && self.roster().admits(topic, node, &relies_on)
+        let is_held_back = self
+            .losses
+            .iter()
+            .any(|loss| loss.holds_back(topic, self.roster()));
+        self.fork.is_none() && !is_held_back && self.roster().admits(topic, node, &relies_on)
     }
 
     fn relies_on(&self, grant: Grant) -> bool {
@@ -339,9 +343,9 @@ impl Log {
     /// The records that may go to a recipient (`ROS-19`).
     pub fn records_for(&self, recipient: Recipient) -> &[Record] {
         let count = self.roster().records_for(recipient);
-        let is_disputed = |loss: &Loss| !loss.is_settled() && loss.shared() < count;
+        let is_in_doubt = |loss: &Loss| !loss.is_settled() && loss.shared() < count;
         let relies_on = |grant| self.relies_on(grant);
-        if self.losses.iter().any(is_disputed) && !self.roster().is_party(recipient, &relies_on) {
+        if self.losses.iter().any(is_in_doubt) && !self.roster().is_party(recipient, &relies_on) {
             return &[];
         }
         &self.chain.records[..count]

@@ -45,7 +45,7 @@ impl Authors {
 
     /// Whether an entry's content must not be shown until a person has decided about its retraction (`CLO-17`).
     pub fn disputes(&self, entry: &Entry) -> bool {
-        matches!(self, Self::Members(log) if log.roster().disputes(entry))
+        matches!(self, Self::Members(log) if log.disputes(entry))
     }
 
     /// Whether a retraction by `signer` counts for what `author` has written.

@@ -6,7 +6,7 @@ use std::{
 };
 
 use osier_core::{
-    CutSpan, EntryHash, Head, KeyCache, NodeId, Retraction, Seq, SignedEntry, WireEntry,
+    Cut, CutSpan, EntryHash, Head, KeyCache, NodeId, Retraction, Seq, SignedEntry, WireEntry,
 };
 use osier_roster::limit::DISPUTED_MAX;
 use osier_session::{View, ViewError};
@@ -85,14 +85,54 @@ impl<'a> Held<'a> {
     pub(crate) fn foreign_targets(&self, places: &[Tip]) -> Result<BTreeSet<EntryHash>, ViewError> {
         let mut targets = BTreeSet::new();
         for place in places {
-            if targets.len() < DISPUTED_MAX
-                && let Some(target) = self.target_of(*place)?
-                && self.place_of(target).is_none()
-            {
-                targets.insert(target);
+            if targets.len() < DISPUTED_MAX {
+                targets.extend(self.foreign_target(*place)?);
             }
         }
         Ok(targets)
+    }
+
+    fn foreign_target(&self, place: Tip) -> Result<Option<EntryHash>, ViewError> {
+        Ok(self
+            .target_of(place)?
+            .filter(|target| self.place_of(*target).is_none()))
+    }
+
+    /// Opens a gap at each retraction of another device's entry that `trusted` does not keep. The messages around it go on counting.
+    pub(crate) fn without_disputed(
+        &self,
+        spans: &[CutSpan],
+        trusted: &Cut,
+    ) -> Result<Vec<CutSpan>, ViewError> {
+        // A fork may have been signed since.
+        let linked: BTreeSet<Tip> = trusted.tips().flat_map(|tip| self.chain(tip)).collect();
+        let linked_seqs: BTreeSet<Seq> = linked.iter().map(|(seq, _)| *seq).collect();
+        let is_trusted = |place: Tip| {
+            trusted.covers(place.0, place.1)
+                && (linked.contains(&place) || !linked_seqs.contains(&place.0))
+        };
+
+        let mut parts = Vec::new();
+        for span in spans {
+            let mut part_tip = Some(span.tip);
+            for place in self
+                .chain(span.tip)
+                .take_while(|(seq, _)| seq.get() > span.above_seq)
+            {
+                if !is_trusted(place) && self.foreign_target(place)?.is_some() {
+                    let above = part_tip.take().filter(|tip| *tip != place);
+                    parts.extend(above.map(|tip| CutSpan {
+                        tip,
+                        above_seq: place.0.get(),
+                        ..*span
+                    }));
+                } else if part_tip.is_none() && self.may_be_tip(place)? {
+                    part_tip = Some(place);
+                }
+            }
+            parts.extend(part_tip.map(|tip| CutSpan { tip, ..*span }));
+        }
+        Ok(parts)
     }
 
     fn target_of(&self, place: Tip) -> Result<Option<EntryHash>, ViewError> {

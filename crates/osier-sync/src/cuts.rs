@@ -6,21 +6,19 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use osier_core::{Cut, CutSpan, EntryHash, NodeId, TopicId, WriteAccess, limit::CUT_SPANS_MAX};
-use osier_roster::{Beyond, Log, Revision};
+use osier_roster::{Beyond, Log, LostCut, Revision};
 use osier_session::{Source, View, ViewError};
 
 use crate::chains::{Held, Tip};
 
 #[derive(Debug, Clone)]
 pub(crate) enum CutQuestion {
-    /// For a device that is about to lose write access, with the entries that a dropped cut has kept.
+    /// For a device that is about to lose write access.
     New {
         topic: TopicId,
         device: NodeId,
-        known: Vec<Tip>,
-        /// Whether what is set aside stays outside the cut (`CLO-17`).
-        is_disputed: bool,
     },
+    Lost(LostCut),
     Review(Review),
 }
 
@@ -39,7 +37,7 @@ impl CutQuestion {
     /// The device whose chain must not grow meanwhile.
     pub(crate) const fn device(&self) -> Option<NodeId> {
         match self {
-            Self::New { device, .. } => Some(*device),
+            Self::New { device, .. } | Self::Lost(LostCut { device, .. }) => Some(*device),
             Self::Review(_) => None,
         }
     }
@@ -53,24 +51,20 @@ pub(crate) fn read(
     let mut revisions = Vec::new();
     for question in questions {
         match question {
-            CutQuestion::New {
-                topic,
-                device,
-                known,
-                is_disputed,
-            } => {
+            CutQuestion::New { topic, device } => {
                 let view = source.view(*topic)?;
                 let held = Held::read(&*view, *device)?;
-                let counted = held
-                    .places()
-                    .filter(|(_, hash)| !is_disputed || !held.is_set_aside(hash));
-                let (spans, _) = held.spans_from(counted.chain(known.iter().copied()))?;
+                let (spans, _) = held.spans_from(held.places())?;
                 revisions.push(Revision {
                     topic: *topic,
                     device: *device,
                     cut: Cut::new(spans, CUT_SPANS_MAX),
                     beyond: None,
                 });
+            }
+            CutQuestion::Lost(lost) => {
+                let view = source.view(lost.topic)?;
+                revisions.push(answer_lost(&Held::read(&*view, lost.device)?, lost)?);
             }
             CutQuestion::Review(review) => {
                 revisions.extend(review.run(&*source.view(review.topic)?)?);
@@ -79,6 +73,32 @@ pub(crate) fn read(
     }
     revisions.sort_by_key(|revision| (revision.topic, revision.device));
     Ok(revisions)
+}
+
+/// Keeps what has counted on either branch, apart from the retractions that the loss of the removal has let in.
+fn answer_lost(held: &Held<'_>, lost: &LostCut) -> Result<Revision, ViewError> {
+    let counted = held
+        .places()
+        .filter(|(_, hash)| !lost.is_suspect || !held.is_set_aside(hash));
+    let mut spans = match &lost.present {
+        Some(cut) => cut.spans().to_vec(),
+        None => held.spans_from(counted.chain(lost.dropped.tips()))?.0,
+    };
+    if lost.is_suspect {
+        spans = held.without_disputed(&spans, &lost.dropped)?;
+    }
+    let cut = Cut::new(spans, CUT_SPANS_MAX);
+    let beyond = if lost.is_suspect {
+        beyond_of(held, &cut)?
+    } else {
+        None
+    };
+    Ok(Revision {
+        topic: lost.topic,
+        device: lost.device,
+        cut,
+        beyond,
+    })
 }
 
 impl Review {
@@ -98,18 +118,22 @@ impl Review {
             let WriteAccess::UpTo(cut) = roster.write_access(self.topic, device) else {
                 continue;
             };
+            let named = roster
+                .erasers(self.topic)
+                .find(|(of, ..)| *of == device)
+                .map(|(_, named, _)| named);
             let (cut, beyond) = if roster.is_untaken_stray(self.topic, device) {
-                (cut, all_beyond(&Held::read(view, device)?)?)
+                let held = Held::read(view, device)?;
+                let beyond = keep_disputes(&held, named, beyond_of(&held, &cut)?, &cut);
+                (cut, beyond)
             } else if quarantined.contains(&device) || may_lack_part(view, &cut)? {
-                self.revise(&Held::read(view, device)?, &cut)?
+                let held = Held::read(view, device)?;
+                let (cut, found) = self.revise(&held, &cut, named.is_some())?;
+                let beyond = keep_disputes(&held, named, found, &cut);
+                (cut, beyond)
             } else {
-                (cut, None)
+                (cut, named.cloned())
             };
-            let is_same_cut =
-                roster.write_access(self.topic, device) == WriteAccess::UpTo(cut.clone());
-            if is_same_cut && self.would_end_dispute(device, beyond.as_ref()) {
-                continue;
-            }
             revisions.push(Revision {
                 topic: self.topic,
                 device,
@@ -121,15 +145,12 @@ impl Review {
         Ok(revisions)
     }
 
-    /// A new sequencer may lack retractions that an earlier one has named. Only a person ends their dispute (`CLO-17`).
-    fn would_end_dispute(&self, device: NodeId, found: Option<&Beyond>) -> bool {
-        let mut named = self.log.roster().erasers(self.topic);
-        named.any(|(of, named, _)| {
-            of == device && found.is_none_or(|found| found.erases.len() < named.erases.len())
-        })
-    }
-
-    fn revise(&self, held: &Held<'_>, cut: &Cut) -> Result<(Cut, Option<Beyond>), ViewError> {
+    fn revise(
+        &self,
+        held: &Held<'_>,
+        cut: &Cut,
+        has_dispute: bool,
+    ) -> Result<(Cut, Option<Beyond>), ViewError> {
         // An offloaded entry cannot be set aside, so it must go on counting.
         let may_shorten = self.may_shorten && !held.view.has_offloaded()?;
         let mut awaited = cut.spans().to_vec();
@@ -144,6 +165,9 @@ impl Review {
             .places()
             .filter(|(_, hash)| self.announced.contains(hash));
         let (mut spans, mut counted) = held.spans_from(cut.tips().chain(announced))?;
+        if has_dispute {
+            spans = held.without_disputed(&spans, cut)?;
+        }
         spans.extend(held.retractions(&mut counted)?);
         if !may_shorten {
             counted.extend(held.logged().map(|(_, hash)| hash));
@@ -164,10 +188,35 @@ impl Review {
     }
 }
 
-/// Leaves all that is held to the admins.
-fn all_beyond(held: &Held<'_>) -> Result<Option<Beyond>, ViewError> {
-    let (spans, _) = held.spans_from(held.places())?;
-    let places: Vec<Tip> = held.places().collect();
+/// A new sequencer may lack retractions that an earlier one has named. Only a person ends their dispute (`CLO-17`).
+fn keep_disputes(
+    held: &Held<'_>,
+    named: Option<&Beyond>,
+    found: Option<Beyond>,
+    cut: &Cut,
+) -> Option<Beyond> {
+    // A target may turn out to be the device's own entry.
+    let is_accounted_for = |target: &EntryHash| {
+        held.place_of(*target).is_some()
+            || found
+                .as_ref()
+                .is_some_and(|found| found.erases.contains(target))
+    };
+    match named {
+        Some(named) if !named.erases.iter().all(is_accounted_for) => {
+            Some(named.union(&found.unwrap_or_else(|| Beyond::nothing(cut))))
+        }
+        _ => found,
+    }
+}
+
+/// Leaves all that is held outside a cut to the admins.
+fn beyond_of(held: &Held<'_>, cut: &Cut) -> Result<Option<Beyond>, ViewError> {
+    let (spans, _) = held.spans_from(held.places().chain(cut.tips()))?;
+    let places: Vec<Tip> = held
+        .places()
+        .filter(|(seq, hash)| !cut.covers(*seq, *hash))
+        .collect();
     let beyond = Beyond {
         entries: places.len() as u64,
         erases: held.foreign_targets(&places)?,

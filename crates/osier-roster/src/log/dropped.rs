@@ -4,7 +4,7 @@ mod repair;
 
 use std::collections::BTreeSet;
 
-use osier_core::{EntryHash, NodeId, Seq, Timestamp, TopicId, WriteAccess};
+use osier_core::{Cut, Entry, EntryHash, NodeId, Timestamp, TopicId, WriteAccess};
 
 use super::{Chain, Log, Rejection};
 use crate::{
@@ -36,19 +36,19 @@ impl Dropped {
     fn is_witnessed(&self) -> bool {
         self.bringer == Bringer::Witness
     }
+}
 
-    /// Whether the branch has set aside retractions of this device that would erase what others wrote.
-    pub fn disputes(&self, topic: TopicId, device: NodeId) -> bool {
-        self.chain.roster.is_eraser(topic, device)
-    }
-
-    /// The entries that a dropped cut has kept. They precede the device's removal.
-    pub fn tips(&self, topic: TopicId, device: NodeId) -> Vec<(Seq, EntryHash)> {
-        match self.chain.roster.write_access(topic, device) {
-            WriteAccess::UpTo(cut) => cut.tips().collect(),
-            WriteAccess::All => Vec::new(),
-        }
-    }
+/// A device whose chain a sequencer must read before it can answer a dropped removal.
+#[derive(Debug, Clone)]
+pub struct LostCut {
+    pub topic: TopicId,
+    pub device: NodeId,
+    /// These entries precede the removal.
+    pub dropped: Cut,
+    /// `None` while the device writes.
+    pub present: Option<Cut>,
+    /// Whether its later retractions of other devices' entries are disputed (`CLO-17`).
+    pub is_suspect: bool,
 }
 
 impl Log {
@@ -92,6 +92,12 @@ impl Log {
                 amendment: Amendment::Propose { dropped, .. },
                 ..
             } => roster.has_proposal(*dropped),
+            Body::Amendment {
+                amendment: Amendment::Revise(revisions),
+                ..
+            } => revisions
+                .iter()
+                .all(|revision| revision.dispute().is_none()),
             // A sequencer finds these out again.
             Body::Amendment { .. } => true,
             Body::Term(_) | Body::Expiry { .. } => false,
@@ -101,16 +107,27 @@ impl Log {
         is_repeated && !is_awaited || roster.has_answered(dropped.hash())
     }
 
-    /// As the roster says, except that a lost removal goes on holding back a device's disputed retractions (`CLO-17`).
+    /// As the roster says, except that a lost cut goes on holding back a device's retractions (`CLO-17`).
     pub fn write_access(&self, topic: TopicId, device: NodeId) -> WriteAccess {
-        let present = self.roster().write_access(topic, device);
-        for loss in self.losses.iter().filter(|loss| !loss.is_settled()) {
-            let dropped = &loss.dropped().roster;
-            if present == WriteAccess::All && dropped.is_eraser(topic, device) {
-                return dropped.write_access(topic, device);
-            }
-        }
-        present
+        let held = self
+            .losses
+            .iter()
+            .find_map(|loss| loss.held_access(topic, device, self.roster()));
+        held.unwrap_or_else(|| self.roster().write_access(topic, device))
+    }
+
+    /// Whether an undecided retraction would remove an entry's content. A dispute outlasts the loss of its record.
+    pub fn disputes(&self, entry: &Entry) -> bool {
+        let is_lost_dispute = |record: &Record| {
+            matches!(
+                record.amendment(),
+                Some(Amendment::Revise(_) | Amendment::Propose { .. })
+            ) && !self.has_made_good(record)
+        };
+        self.roster().disputes(entry)
+            || self.losses.iter().any(|loss| {
+                loss.dropped().roster.disputes(entry) && loss.records().iter().any(is_lost_dispute)
+            })
     }
 
     /// The messages whose text `node` must fetch again if it has erased them for a dropped record (`CLO-17`).

@@ -8,7 +8,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use osier_core::RecordHash;
+use osier_core::{NodeId, RecordHash, TopicId, WriteAccess};
 
 use super::{Chain, precedence::beats};
 use crate::{grant::Grant, record::Record, roster::Roster};
@@ -20,8 +20,10 @@ pub(super) struct Loss {
     shared: usize,
     /// The dropped records that have removed something, and are not settled.
     removals: BTreeSet<RecordHash>,
+    /// The devices that they have removed, and that could retract what others wrote (`CLO-17`).
+    suspects: Vec<NodeId>,
     /// What was granted where the branches parted, and has been removed on neither.
-    undisputed: BTreeSet<Grant>,
+    reliable: BTreeSet<Grant>,
     /// Whether the new branch has reached the term that makes it win. Its earlier states may be older than
     /// what was dropped, and so settle nothing.
     has_won: bool,
@@ -32,13 +34,19 @@ impl Loss {
     pub(super) fn new(dropped: Arc<Chain>, trunk: &Chain) -> Self {
         let shared = trunk.records.len();
         let granted: BTreeSet<Grant> = trunk.roster.grants().into_iter().collect();
-        let mut undisputed = granted.clone();
+        let mut reliable = granted.clone();
         let mut removals = BTreeSet::new();
+        let mut suspects = Vec::new();
         let mut has_removed_a_newcomer = false;
         for (record, removed) in dropped.records.iter().zip(&dropped.removed).skip(shared) {
             for grant in removed {
                 removals.insert(record.hash());
-                undisputed.remove(grant);
+                if let Grant::Device(node) = grant
+                    && dropped.roster.has_sibling(*node)
+                {
+                    suspects.push(*node);
+                }
+                reliable.remove(grant);
                 has_removed_a_newcomer |=
                     matches!(grant, Grant::Device(_)) && !granted.contains(grant);
             }
@@ -48,14 +56,15 @@ impl Loss {
             // the new branch lacks.
             let was_closed = !dropped.roster.links().contains_key(key);
             if was_closed || (has_removed_a_newcomer && link.is_invite()) {
-                undisputed.remove(&Grant::Link(*key));
+                reliable.remove(&Grant::Link(*key));
             }
         }
         Self {
             dropped,
             shared,
             removals,
-            undisputed,
+            suspects,
+            reliable,
             has_won: false,
         }
     }
@@ -67,7 +76,7 @@ impl Loss {
         }
         let last = chain.records.len() - 1;
         for grant in &chain.removed[last] {
-            self.undisputed.remove(grant);
+            self.reliable.remove(grant);
         }
         if !self.has_won && chain.records[last].term().is_some() {
             self.has_won = beats(&chain.records, &self.dropped.records);
@@ -80,20 +89,56 @@ impl Loss {
     }
 
     fn is_harmless(&self, roster: &Roster) -> bool {
-        let mut disputed = roster.grants();
-        disputed.retain(|grant| !self.relies_on(*grant, roster));
+        if roster
+            .topics()
+            .keys()
+            .any(|topic| self.holds_back(*topic, roster))
+        {
+            return false;
+        }
+        let mut unreliable = roster.grants();
+        unreliable.retain(|grant| !self.relies_on(*grant, roster));
         // An archive lets nobody in, so a dropped move casts no doubt on anything else.
         let mut removed = self.dropped.removed[self.shared..].iter().flatten();
-        disputed.is_empty()
-            || removed.all(|grant| matches!(grant, Grant::Archive(_)) && !disputed.contains(grant))
+        unreliable.is_empty()
+            || removed
+                .all(|grant| matches!(grant, Grant::Archive(_)) && !unreliable.contains(grant))
     }
 
-    /// The owner key has chosen the sequencer, and both must be able to end the dispute.
+    /// The owner key has chosen the sequencer, and both must be able to end the halt.
     pub(super) fn relies_on(&self, grant: Grant, roster: &Roster) -> bool {
         self.is_settled()
-            || self.undisputed.contains(&grant)
+            || self.reliable.contains(&grant)
             || grant == Grant::Archive(roster.sequencer())
             || grant == Grant::Link(roster.owner_key())
+    }
+
+    /// Whether a topic may have retractions that count only because a removal was lost.
+    pub(super) fn holds_back(&self, topic: TopicId, roster: &Roster) -> bool {
+        !self.is_settled()
+            && self
+                .suspects
+                .iter()
+                .any(|device| self.held_access(topic, *device, roster).is_some())
+    }
+
+    /// The dropped cut of a device, if the present branch has not made the same. Only an upgraded one will answer it.
+    pub(super) fn held_access(
+        &self,
+        topic: TopicId,
+        device: NodeId,
+        roster: &Roster,
+    ) -> Option<WriteAccess> {
+        let dropped = &self.dropped.roster;
+        if self.is_settled()
+            || !roster.is_upgraded()
+            || !self.suspects.contains(&device)
+            || !dropped.topics().contains_key(&topic)
+        {
+            return None;
+        }
+        let held = dropped.write_access(topic, device);
+        (held != WriteAccess::All && held != roster.write_access(topic, device)).then_some(held)
     }
 
     pub(super) fn is_settled(&self) -> bool {

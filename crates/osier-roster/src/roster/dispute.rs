@@ -12,8 +12,10 @@ impl Roster {
             .filter(|(_, beyond, _)| !beyond.erases.is_empty())
     }
 
-    pub(crate) fn is_eraser(&self, topic: TopicId, device: NodeId) -> bool {
-        self.erasers(topic).any(|(of, ..)| of == device)
+    /// Whether a device's member has had another device, whose entries this one can retract.
+    pub(crate) fn has_sibling(&self, device: NodeId) -> bool {
+        self.member_of(device)
+            .is_some_and(|member| self.devices_of(member).any(|other| other != device))
     }
 
     /// Whether an undecided retraction would remove an entry's content.

@@ -36,7 +36,7 @@ fn make_good(club: &mut Club, old: &Club, is_witnessed: bool) -> usize {
         secret: &secret(club.sequencer()),
         now: club.now,
     };
-    let (records, _) = sequencer.make_good(&dropped, &|_, _| Cut::default());
+    let (records, _) = sequencer.make_good(&dropped, &|_, _| None);
     club.log.offer(&records).expect("every node accepts them");
     records.len()
 }

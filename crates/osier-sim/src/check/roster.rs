@@ -203,6 +203,7 @@ impl World {
             let is_removed = !is_archive && requests.any(|request| *request.change() == removal);
             // The first term of a replacement already tells every member of the loss.
             let is_shown_as_lost = !is_archive
+                && !log.roster().topics().is_empty()
                 && log.roster().topics().values().all(|topic| {
                     topic.loss.awaits(self.node_id(other)) && topic.loss.before().is_some()
                 });

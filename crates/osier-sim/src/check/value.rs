@@ -8,7 +8,7 @@ use osier_core::{
     Entry, EntryHash, Label, NodeId, Retraction, Seq, Slot, SubjectId, TopicId, ValueContent,
     Verified,
 };
-use osier_roster::Roster;
+use osier_roster::Log;
 use osier_session::Mark;
 use osier_sync::Values;
 
@@ -17,7 +17,7 @@ use osier_sync::Values;
 pub(crate) enum Authorship<'a> {
     /// With the topic's owner.
     Nodes(NodeId),
-    Members(&'a Roster, TopicId),
+    Members(&'a Log, TopicId),
 }
 
 impl Authorship<'_> {
@@ -27,7 +27,7 @@ impl Authorship<'_> {
 
     fn person(self, device: NodeId) -> [u8; 32] {
         match self {
-            Self::Members(roster, _) if let Some(member) = roster.member_of(device) => {
+            Self::Members(log, _) if let Some(member) = log.roster().member_of(device) => {
                 *member.as_bytes()
             }
             _ => *device.as_bytes(),
@@ -93,7 +93,8 @@ impl<'r> ValueLog<'r> {
         targets.iter().any(|(hash, author)| {
             let is_moderated = match self.authorship {
                 Authorship::Nodes(owner) => self.records.contains(&(*hash, owner)),
-                Authorship::Members(roster, topic) => roster
+                Authorship::Members(log, topic) => log
+                    .roster()
                     .topics()
                     .get(&topic)
                     .is_some_and(|topic| topic.retracted.contains(hash)),
@@ -168,7 +169,7 @@ impl<'r> ValueLog<'r> {
                     && value.mark > Mark::of(entry)
             });
             let is_withheld = shown.withheld > 0
-                && matches!(self.authorship, Authorship::Members(roster, _) if roster.disputes(entry));
+                && matches!(self.authorship, Authorship::Members(log, _) if log.disputes(entry));
             if self.is_set(entry) && is_on_page && !is_withheld && !is_ended && !is_replaced {
                 wrong.push(WrongValue::Lacks(entry.hash()));
             }

@@ -220,7 +220,7 @@ impl World {
     /// As a node's disk has it.
     pub(super) fn authorship(&self, node: NodeIndex, topic: TopicId) -> Authorship<'_> {
         match self.checks.rosters.stored(node) {
-            Some(log) => Authorship::Members(log.roster(), topic),
+            Some(log) => Authorship::Members(log, topic),
             None => Authorship::Nodes(self.topics[0].owner()),
         }
     }

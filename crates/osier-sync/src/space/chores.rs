@@ -16,7 +16,7 @@ use osier_roster::{
 use super::{
     CAN_SEQUENCE, Space, SpaceContext,
     inbox::{Cutting, Effects, Item, Purpose},
-    office::{cut_among, sequencer},
+    office::{revision_among, sequencer},
 };
 use crate::{
     cuts::CutQuestion,
@@ -268,24 +268,14 @@ impl Space {
         effects: &mut Effects,
         sx: &SpaceContext<'_>,
     ) -> Option<Cutting> {
-        let cut_of = |topic, device| {
-            cut_among(cuts, (topic, device))
-                .cloned()
-                .unwrap_or_default()
-        };
-        let (records, writers) = sequencer(staged.log()?, &sx.cx).make_good(&dropped, &cut_of);
-        if writers
+        let read = |topic, device| revision_among(cuts, (topic, device)).cloned();
+        let (records, lost_cuts) = sequencer(staged.log()?, &sx.cx).make_good(&dropped, &read);
+        if lost_cuts
             .iter()
-            .any(|writer| cut_among(cuts, *writer).is_none())
+            .any(|lost| read(lost.topic, lost.device).is_none())
         {
-            let question = |(topic, device)| CutQuestion::New {
-                topic,
-                device,
-                known: dropped.tips(topic, device),
-                is_disputed: dropped.disputes(topic, device),
-            };
             return Some(Cutting {
-                questions: writers.into_iter().map(question).collect(),
+                questions: lost_cuts.into_iter().map(CutQuestion::Lost).collect(),
                 purpose: Purpose::MakeGood(dropped),
             });
         }
@@ -298,7 +288,7 @@ impl Space {
         }
         effects
             .cut_devices
-            .extend(writers.iter().map(|(_, device)| *device));
+            .extend(lost_cuts.iter().map(|lost| lost.device));
         effects.append(&records, staged, sx.cx.wall);
         None
     }

@@ -197,12 +197,7 @@ impl Space {
                 Ok(())
             }
             Ok(Decision::Cut(request, writers)) => {
-                let question = |(topic, device)| CutQuestion::New {
-                    topic,
-                    device,
-                    known: Vec::new(),
-                    is_disputed: false,
-                };
+                let question = |(topic, device)| CutQuestion::New { topic, device };
                 return Some(Cutting {
                     purpose: Purpose::Request(from, Box::new(request)),
                     questions: writers.into_iter().map(question).collect(),

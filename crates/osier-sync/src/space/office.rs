@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use osier_core::{Cut, NodeId, TopicId};
+use osier_core::{NodeId, TopicId};
 use osier_roster::{
     Amendment, Halt, Handover, Log, Record, Refusal, Request, Revision, Sequenced, Sequencer,
     Submission, Term,
@@ -98,8 +98,8 @@ impl Space {
             Preparation::None | Preparation::Drained | Preparation::Branch(_) => Vec::new(),
         };
         let cut_of = |topic, device| {
-            cut_among(&cuts, (topic, device))
-                .cloned()
+            revision_among(&cuts, (topic, device))
+                .map(|revision| revision.cut.clone())
                 .unwrap_or_default()
         };
         let sequenced = sequencer.sequence(request, &cut_of);
@@ -114,7 +114,7 @@ impl Space {
         let writers = sequencer.writers_ended_by(request);
         if writers
             .iter()
-            .any(|writer| cut_among(&cuts, *writer).is_none())
+            .any(|writer| revision_among(&cuts, *writer).is_none())
         {
             require_complete(writers.iter().map(|(topic, _)| *topic), sx)?;
             return Ok(Decision::Cut(request.clone(), writers));
@@ -209,11 +209,11 @@ fn require_complete(
     Ok(())
 }
 
-pub(super) fn cut_among(cuts: &[Revision], writer: (TopicId, NodeId)) -> Option<&Cut> {
+pub(super) fn revision_among(cuts: &[Revision], writer: (TopicId, NodeId)) -> Option<&Revision> {
     let at = cuts
         .binary_search_by_key(&writer, |read| (read.topic, read.device))
         .ok()?;
-    Some(&cuts[at].cut)
+    Some(&cuts[at])
 }
 
 /// The record that tells the members that a replaced sequencer may have more (`CLO-11`). `records` end with the term.

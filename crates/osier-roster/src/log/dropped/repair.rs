@@ -2,32 +2,32 @@
 //!
 //! It *carries* joins, topics and retractions, and *proposes* the last two if it cannot show that an admin has asked for them.
 
+mod dispute;
 mod suspend;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{MemberId, NodeId, RecordHash, Timestamp, TopicId};
 
-use super::{Bringer, Dropped};
+use super::{Bringer, Dropped, LostCut};
 use crate::{
-    amendment::Amendment,
+    amendment::{Amendment, Revision},
     change::Change,
     grant::Grant,
     limit::{LISTED_MAX, UNWITNESSED_PROPOSALS_MAX, UNWITNESSED_STRAYS_MAX},
     log::Chain,
     record::{Body, Record},
     request::Request,
-    sequencer::{CutOf, Sequencer},
+    sequencer::Sequencer,
 };
 
+/// The cut that the sequencer's entries call for.
+type ReadCut<'a> = &'a dyn Fn(TopicId, NodeId) -> Option<Revision>;
+
 impl Sequencer<'_> {
-    /// The records that make good what they can of a branch, and the write access that they end. They must become
-    /// durable together, because one may admit a device that another suspends.
-    pub fn make_good(
-        &self,
-        dropped: &Dropped,
-        cut_of: CutOf<'_>,
-    ) -> (Vec<Record>, Vec<(TopicId, NodeId)>) {
+    /// The records that make good what they can of a branch. They must become durable together, because one may admit a device that
+    /// another suspends. They are of use only if `read` has answered for each of the returned devices.
+    pub fn make_good(&self, dropped: &Dropped, read: ReadCut<'_>) -> (Vec<Record>, Vec<LostCut>) {
         let branch = &dropped.chain;
         let mut repair = Repair {
             sequencer: *self,
@@ -39,7 +39,8 @@ impl Sequencer<'_> {
                 .count(),
             kept: branch.roster.grants().into_iter().collect(),
             chain: self.log.chain.clone(),
-            writers: Vec::new(),
+            read,
+            lost_cuts: BTreeMap::new(),
         };
         for (record, removed) in branch
             .records
@@ -49,13 +50,13 @@ impl Sequencer<'_> {
         {
             repair.carry(record);
             if !removed.is_empty() {
-                repair.suspend(record, removed, cut_of);
+                repair.suspend(record, removed);
             }
         }
         repair.name_strays();
         (
             repair.chain.records.split_off(self.log.records().len()),
-            repair.writers,
+            repair.lost_cuts.into_values().collect(),
         )
     }
 }
@@ -69,7 +70,8 @@ struct Repair<'a> {
     kept: BTreeSet<Grant>,
     /// The present branch, with the new records.
     chain: Chain,
-    writers: Vec<(TopicId, NodeId)>,
+    read: ReadCut<'a>,
+    lost_cuts: BTreeMap<(TopicId, NodeId), LostCut>,
 }
 
 impl Repair<'_> {
@@ -91,6 +93,10 @@ impl Repair<'_> {
                 amendment: Amendment::Propose { dropped, .. },
                 ..
             } => self.propose(record, *dropped),
+            Body::Amendment {
+                amendment: Amendment::Revise(revisions),
+                ..
+            } => self.carry_disputes(record, revisions),
             _ => {}
         }
     }

@@ -1,10 +1,9 @@
 //! Each test asserts a result that is wrong, and names the [`osier_sim::Exemption`] that hides it from the seeds, if a
 //! check would see it. A fix changes the assertion, and deletes the exemption.
 
-use osier_core::{EntryHash, Role};
-use osier_roster::Change;
-use osier_session::{Lsn, ReadMark};
-use osier_sim::{Action, Knobs, NodeSpec, Person, SEC, World};
+use osier_core::Role;
+use osier_session::ReadMark;
+use osier_sim::{Knobs, NodeSpec, Person, SEC, World};
 
 use super::support::{running, write};
 
@@ -67,75 +66,4 @@ fn own_messages_become_unread_when_they_are_offloaded() {
     assert_eq!(proven_count(&mut world, MEMBER), 40);
     world.upload(SERVER);
     assert!(proven_count(&mut world, MEMBER) > 40);
-}
-
-/// The owner's stolen phone has retracted a message, and is removed. Only the stopped member has the retraction, and the
-/// server's copy lacks the removal.
-fn after_a_theft() -> (World, EntryHash) {
-    let phone = NodeSpec {
-        person: Person::SameAs(SERVER),
-        ..NodeSpec::peer()
-    };
-    let mut world = running(&[NodeSpec::peer(), NodeSpec::peer(), phone], |knobs| {
-        knobs.closed = 1;
-    });
-    let phone = 3;
-    write(&mut world, SERVER, 1);
-    let message = world.read_log(SERVER, 0, Lsn::START)[0].1;
-    world.act(&Action::BackUp { node: SERVER });
-    world.stop(SERVER);
-    world.stop(OTHER);
-    world.retract(phone, 0, message);
-    world.run_for(30 * SEC);
-    world.stop(phone);
-    world.stop(MEMBER);
-    world.start(SERVER);
-    world.change_roster(SERVER, Change::KeepDevices([world.node_id(SERVER)].into()));
-    (world, message)
-}
-
-fn visit(world: &mut World, node: usize) {
-    world.start(node);
-    world.run_for(60 * SEC);
-    world.stop(node);
-}
-
-fn lose_the_server(world: &mut World) {
-    world.stop(SERVER);
-    world.roll_back(SERVER);
-    world.start(SERVER);
-    assert!(world.replace_server(SERVER, SERVER));
-}
-
-/// The retraction should be disputed (`CLO-17`), and the node that knew of the removal should keep the text.
-#[test]
-fn a_retraction_erases_text_if_it_overtakes_the_lost_removal_of_its_device() {
-    let (mut world, message) = after_a_theft();
-    visit(&mut world, OTHER);
-    lose_the_server(&mut world);
-    visit(&mut world, MEMBER);
-    assert!(world.has_text(OTHER, world.topic(0), &message));
-    visit(&mut world, OTHER);
-    assert!(!world.has_text(OTHER, world.topic(0), &message));
-}
-
-/// The dropped revision should be carried, so that the text stays withheld (`CLO-17`).
-#[test]
-fn a_dispute_ends_undecided_when_its_record_is_dropped() {
-    let (mut world, _) = after_a_theft();
-    let disputes = |world: &World| {
-        world
-            .roster(SERVER)
-            .unwrap()
-            .roster()
-            .erasers(world.topic(0))
-            .count()
-    };
-    world.act(&Action::BackUp { node: SERVER });
-    visit(&mut world, MEMBER);
-    visit(&mut world, OTHER);
-    assert_eq!(disputes(&world), 1);
-    lose_the_server(&mut world);
-    visit(&mut world, OTHER);
-    assert_eq!(disputes(&world), 0);
 }

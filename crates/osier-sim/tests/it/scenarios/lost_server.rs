@@ -1,6 +1,7 @@
 //! A closed space whose server is put back from a copy or replaced.
 
 mod retraction;
+mod theft;
 
 use osier_core::{EntryHash, MemberId, Role, Timestamp};
 use osier_roster::{Change, Grant, Halt, NewTopic, Readers, Roster, Writers};

@@ -65,6 +65,10 @@ fn describe(roster: &Roster, record: &Record) -> String {
             amendment: Amendment::Propose { .. },
             ..
         } => return "a topic or a retraction was found to be lost".to_owned(),
+        Body::Amendment {
+            amendment: Amendment::Revise(_),
+            ..
+        } => return "retractions of a removed device were disputed".to_owned(),
         Body::Amendment { .. } => return "a loss was declared".to_owned(),
         Body::Change { request, .. } | Body::Carried { request, .. } => request,
     };

@@ -1,49 +1,98 @@
 //! A dropped removal may have been invented by whoever has the old server, so a sequencer only suspends what it has removed.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+
+use osier_core::{NodeId, TopicId, WriteAccess};
 
 use super::Repair;
 use crate::{
-    amendment::Amendment,
+    amendment::{Amendment, Revision},
     change::Change,
     grant::Grant,
+    log::LostCut,
     record::Record,
-    roster::LinkKind,
-    sequencer::{CutOf, cuts_of},
+    roster::{LinkKind, Roster},
+    sequencer::cuts_of,
 };
 
 impl Repair<'_> {
-    pub(super) fn suspend(
-        &mut self,
-        record: &Record,
-        removed: &BTreeSet<Grant>,
-        cut_of: CutOf<'_>,
-    ) {
+    pub(super) fn suspend(&mut self, record: &Record, removed: &BTreeSet<Grant>) {
         let roster = &self.chain.roster;
         let mut grants = BTreeSet::new();
         for grant in removed.difference(&self.kept) {
             grants.extend(self.with_offspring(*grant));
         }
+        let suspects: BTreeSet<NodeId> = grants
+            .iter()
+            .filter_map(|grant| match grant {
+                Grant::Device(node) if roster.has_sibling(*node) => Some(*node),
+                _ => None,
+            })
+            .collect();
         grants = &grants & &roster.suspendable_grants();
 
         let is_by_live_device = record
             .request()
             .is_some_and(|request| roster.live_member_of(request.signer()).is_some());
-        if !self.dropped.is_witnessed() && !is_by_live_device {
+        if !self.dropped.is_witnessed() && !is_by_live_device || roster.has_settled(record.hash()) {
             return;
         }
         let writers = roster.writers_removed_by(&grants);
-        let cuts = cuts_of(&writers, cut_of);
-        if self.amend(
+        // The suspension ends the halt of the nodes that have kept the text, so these go first.
+        for device in &suspects {
+            self.dispute_repeated_cuts(*device);
+        }
+
+        let mut revisions = BTreeMap::new();
+        for &(topic, device) in &writers {
+            let revision = self.read_cut(topic, device, suspects.contains(&device));
+            revisions.extend(revision.map(|revision| ((topic, device), revision)));
+        }
+        let cut_of = |topic, device| {
+            revisions
+                .get(&(topic, device))
+                .map(|revision| revision.cut.clone())
+                .unwrap_or_default()
+        };
+        let cuts = cuts_of(&writers, &cut_of);
+        self.amend(
             self.sequencer.now,
             Amendment::Suspend {
                 removal: record.hash(),
                 grants,
                 cuts,
             },
-        ) {
-            self.writers.extend(writers);
+        );
+        for revision in revisions.values() {
+            self.record_dispute(revision);
         }
+    }
+
+    pub(super) fn read_cut(
+        &mut self,
+        topic: TopicId,
+        device: NodeId,
+        is_suspect: bool,
+    ) -> Option<Revision> {
+        let cut_in = |roster: &Roster| match roster.write_access(topic, device) {
+            WriteAccess::UpTo(cut) => Some(cut),
+            WriteAccess::All => None,
+        };
+        let dropped = cut_in(&self.dropped.chain.roster);
+        let lost = LostCut {
+            topic,
+            device,
+            is_suspect: is_suspect && dropped.is_some(),
+            dropped: dropped.unwrap_or_default(),
+            present: cut_in(&self.chain.roster),
+        };
+        // One branch may end a device's writing first, and remove it later.
+        let is_suspect = lost.is_suspect;
+        self.lost_cuts
+            .entry((topic, device))
+            .or_insert(lost)
+            .is_suspect |= is_suspect;
+        (self.read)(topic, device)
     }
 
     /// A grant, and the ways back in that its holder may have made on this branch.
