@@ -41,7 +41,7 @@ pub(crate) fn show(
     show_logged(shared, entry, &topic.authors()?, at, Hide::Deleted)
 }
 
-/// For an entry of the log. A timeline has withheld disputed text already (`CLO-17`).
+/// For an entry of the log. Disputed text gets no reason, because it may return (`CLO-17`).
 pub(crate) fn show_logged(
     shared: &Shared,
     entry: &osier::Entry,

@@ -3,9 +3,12 @@
 use std::{fmt, str::FromStr, sync::Arc};
 
 use osier_bucket::service::Buckets;
-use osier_core::{Entry, EntryHash, NodeId, Seq, SignedEntry, TopicId, Verified, WireEntry};
+use osier_core::{
+    Entry, EntryHash, NodeId, Retraction, Seq, SignedEntry, TopicId, Verified, WireEntry,
+};
 use osier_session::{LogRow, Offloaded, RowPage, Source, View, tips_of};
 use osier_store::Store;
+use osier_sync::Authors;
 
 use crate::{
     causal::{self, CausalMark},
@@ -48,6 +51,18 @@ pub struct Page {
     pub next: Order,
     /// Whether this is currently the last page.
     pub done: bool,
+}
+
+impl Page {
+    /// `CLO-17`.
+    pub(crate) fn without_disputed(mut self, authors: &Authors) -> Self {
+        for (_, entry) in &mut self.entries {
+            if authors.disputes(entry) {
+                *entry = Retraction::erase(entry);
+            }
+        }
+        self
+    }
 }
 
 /// A cursor for [`Order::Time`].

@@ -17,13 +17,17 @@ use std::{
 };
 
 use futures_util::{FutureExt, Stream, StreamExt};
-use osier_core::{EntryHash, TopicId};
+use osier_core::{EntryHash, Retraction, TopicId};
 use osier_runtime::EventStream;
 use osier_session::Lsn;
 use osier_status::{CompletionDetail, EntryPhase, SyncEvent, TopicPhase};
 
 use self::gaps::{Link, Progress};
-pub(crate) use self::{delivered::Delivered, gaps::Gaps, retractions::Retractions};
+pub(crate) use self::{
+    delivered::Delivered,
+    gaps::Gaps,
+    retractions::{Reported, Retractions},
+};
 use crate::{
     cursor::Cursor,
     error::{Error, Result},
@@ -307,7 +311,14 @@ impl Reader {
         self.upto = self.upto.max(Position::new(upto));
     }
 
-    fn deliver(&mut self, (position, entry): LogEntry) -> (Position, Event) {
+    fn deliver(&mut self, (position, mut entry): LogEntry) -> (Position, Event) {
+        if self
+            .retractions
+            .as_ref()
+            .is_some_and(|retractions| retractions.disputes(&entry))
+        {
+            entry = Retraction::erase(&entry);
+        }
         self.at = position;
         let event = Event::Entry {
             entry,

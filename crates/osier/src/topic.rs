@@ -19,7 +19,7 @@ use crate::{
     page::{self, LogReader, Order, Page, blocking},
     position::Position,
     record,
-    stream::{Delivered, Gaps, Retractions, Watch},
+    stream::{Delivered, Gaps, Reported, Retractions, Watch},
 };
 
 /// A topic that this node has joined. The handle is cheap to clone.
@@ -397,7 +397,7 @@ impl Topic {
     /// # Errors
     /// If the node is offline, the position is beyond the log, or there are too many watchers.
     pub async fn watch(&self, from: Position) -> Result<Watch> {
-        self.watch_after(from, false).await
+        self.watch_after(from, Reported::New).await
     }
 
     /// Like [`Topic::watch`], for a reader that has kept the entries up to `from`. In a closed space, it also reports
@@ -406,29 +406,31 @@ impl Topic {
     /// # Errors
     /// As [`Topic::watch`].
     pub async fn watch_resumed(&self, from: Position) -> Result<Watch> {
-        self.watch_after(from, from != Position::START).await
+        let reported = if from == Position::START {
+            Reported::New
+        } else {
+            Reported::All
+        };
+        self.watch_after(from, reported).await
     }
 
-    async fn watch_after(&self, from: Position, is_resumed: bool) -> Result<Watch> {
+    async fn watch_after(&self, from: Position, reported: Reported) -> Result<Watch> {
         let demand = if from == Position::START {
             Demand::Recent
         } else {
             Demand::New
         };
         self.raise_demand(demand).await?;
-        let closed = self.inner.running().zip(self.ticket.closed_space());
-        let retractions = closed
-            .map(|(node, space)| Retractions::new(node.rosters(), space, self.id, is_resumed));
-        self.watch_stored(from, retractions).await
+        self.watch_stored(from, reported).await
     }
 
     /// Like [`Topic::watch`], and leaves a light node's cache as it is.
-    pub(crate) async fn watch_stored(
-        &self,
-        from: Position,
-        retractions: Option<Retractions>,
-    ) -> Result<Watch> {
+    pub(crate) async fn watch_stored(&self, from: Position, reported: Reported) -> Result<Watch> {
         let node = self.inner.running().ok_or(Error::Offline)?;
+        let retractions = self
+            .ticket
+            .closed_space()
+            .map(|space| Retractions::new(node.rosters(), space, self.id, reported));
         let mut delivered = None;
         if self.is_light()? {
             delivered = Some(self.read(move |view| Delivered::before(view, from)).await?);
@@ -530,7 +532,10 @@ impl Topic {
     pub async fn page(&self, order: Order, limit: usize) -> Result<Page> {
         self.raise_demand(Demand::Recent).await?;
         let log = LogReader::of(&self.inner, self.id)?;
-        log.page(order, limit).await
+        Ok(log
+            .page(order, limit)
+            .await?
+            .without_disputed(&self.authors()?))
     }
 
     /// The effective trust list: local rows, then the owner's grants, then the owner.

@@ -27,7 +27,7 @@ use crate::{
     error::{Error, Result},
     event::Event,
     position::Position,
-    stream::Watch,
+    stream::{Reported, Watch},
     topic::Topic,
 };
 
@@ -458,7 +458,7 @@ impl SpaceWatch {
         }
         topic.raise_demand(osier_session::Demand::New).await?;
         // This stream reads an admin's retractions itself, for all topics.
-        topic.watch_stored(from, None).await
+        topic.watch_stored(from, Reported::None).await
     }
 
     /// Follows a topic, or retries later if it is being left or reopened.
@@ -480,7 +480,7 @@ impl SpaceWatch {
         let control = self.space.control.clone();
         let end = control.info().await?.end;
         self.read_manifest().await?;
-        control.watch_stored(end, None).await
+        control.watch_stored(end, Reported::None).await
     }
 
     fn follow(&mut self, topic: &Topic, mut watch: Watch) {

@@ -2,11 +2,21 @@
 
 use std::{collections::BTreeSet, future::pending};
 
-use osier_core::{EntryHash, TopicId};
+use osier_core::{Entry, EntryHash, TopicId};
 use osier_runtime::Rosters;
 use tokio::sync::watch;
 
+/// Which of them a stream reports.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reported {
+    None,
+    New,
+    /// A reader that resumes may have any message from before its retraction.
+    All,
+}
+
 pub(crate) struct Retractions {
+    reported: Reported,
     rosters: watch::Receiver<Rosters>,
     space: TopicId,
     topic: TopicId,
@@ -18,14 +28,14 @@ pub(crate) struct Retractions {
 }
 
 impl Retractions {
-    /// A reader that `is_resumed` may have any message from before its retraction, so it gets the earlier ones too.
     pub(crate) fn new(
         rosters: watch::Receiver<Rosters>,
         space: TopicId,
         topic: TopicId,
-        is_resumed: bool,
+        reported: Reported,
     ) -> Self {
         let mut retractions = Self {
+            reported,
             rosters,
             space,
             topic,
@@ -34,7 +44,7 @@ impl Retractions {
             has_begun: false,
         };
         retractions.read();
-        if !is_resumed {
+        if reported != Reported::All {
             retractions.due.clear();
         }
         retractions
@@ -46,7 +56,7 @@ impl Retractions {
 
     /// The next message to report, if one is due now.
     pub(super) fn next(&mut self) -> Option<EntryHash> {
-        if !self.has_begun {
+        if !self.has_begun || self.reported == Reported::None {
             return None;
         }
         if self.rosters.has_changed().unwrap_or(false) {
@@ -55,9 +65,18 @@ impl Retractions {
         self.due.pop()
     }
 
+    /// Whether an entry's content must be withheld (`CLO-17`).
+    pub(super) fn disputes(&self, entry: &Entry) -> bool {
+        self.rosters
+            .borrow()
+            .get(&self.space)
+            .is_some_and(|log| log.disputes(entry))
+    }
+
     /// Resolves when one may be due, and never outside a closed space. Cancel-safe.
     pub(super) async fn changed(retractions: Option<&mut Self>) {
         if let Some(retractions) = retractions
+            && retractions.reported != Reported::None
             && retractions.rosters.changed().await.is_ok()
         {
             return retractions.read();

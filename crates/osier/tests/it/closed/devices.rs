@@ -2,9 +2,9 @@
 
 use std::net::SocketAddr;
 
-use osier::{Membership, Osier, ReadMark, RosterError, Value};
+use osier::{Event, Membership, Order, Osier, Position, ReadMark, RosterError, Value};
 
-use super::{Club, Person, in_time, refusal, shows};
+use super::{Club, Person, in_time, refusal, shows, texts, until_screen};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn messages_and_values_belong_to_the_member() {
@@ -89,4 +89,76 @@ async fn a_recovery_link_replaces_a_lost_device() {
     let refused = refusal(thief.join_link(&recovery).await);
     assert!(matches!(refused, RosterError::LinkClosed(_)), "{refused:?}");
     club.close(&[&lost.node, &new.node, &thief]).await;
+}
+
+/// `CLO-17`.
+#[tokio::test(flavor = "multi_thread")]
+async fn pages_and_streams_withhold_disputed_text() {
+    let club = Club::found().await;
+    let (peer, node) = (club.admit("peer").await, club.node("phone").await);
+    let space = node
+        .join_link(&club.owner.space.device_link().await.unwrap())
+        .await
+        .unwrap();
+    let phone = Person { node, space };
+    let password = club
+        .owner
+        .topic("general")
+        .await
+        .publish("password")
+        .await
+        .unwrap();
+    for person in [&peer, &phone] {
+        shows(&person.topic("general").await, &["password"]).await;
+    }
+    club.server.shutdown().await;
+    club.owner.node.shutdown().await;
+    phone
+        .topic("general")
+        .await
+        .retract(password)
+        .await
+        .unwrap();
+    until_screen(&peer.topic("general").await, |update| {
+        texts(update).is_empty()
+    })
+    .await;
+    phone.node.shutdown().await;
+    peer.node.shutdown().await;
+
+    let (server, node) = (club.node("server").await, club.node("owner").await);
+    let owner = Person {
+        space: node.space(club.owner.space.id()).unwrap(),
+        node,
+    };
+    owner.space.keep_devices(&[]).await.unwrap();
+    let general = owner.topic("general").await;
+    let has_text = async || {
+        let page = general
+            .page(
+                Order::Arrival {
+                    after: Position::START,
+                },
+                1,
+            )
+            .await
+            .unwrap();
+        let mut watch = general.watch(Position::START).await.unwrap();
+        while let Some(event) = in_time("an event", watch.next()).await {
+            if let Event::Entry { entry, .. } = event {
+                return [&page.entries[0].1, &entry]
+                    .map(|entry| entry.items()[0].bytes().is_some());
+            }
+        }
+        panic!("the stream has ended");
+    };
+    assert_eq!(has_text().await, [true; 2]);
+    let peer = club.node("peer").await;
+    owner
+        .until_roster(|roster| !roster.set_aside.is_empty())
+        .await;
+    assert_eq!(has_text().await, [false; 2]);
+    for node in [&peer, &owner.node, &server] {
+        node.shutdown().await;
+    }
 }
