@@ -52,6 +52,16 @@ struct PooledConnection {
     probation: Probation,
 }
 
+impl Peer {
+    /// The newest live connection.
+    fn choose(&self) -> Option<Connection> {
+        let link = self.links.iter().rev().find(|link| link.is_live())?;
+        // We chose this peer, so it needs no proof even if it opened the connection.
+        link.probation.pass(&link.connection);
+        Some(link.connection.clone())
+    }
+}
+
 impl PooledConnection {
     fn is_live(&self) -> bool {
         self.connection.close_reason().is_none()
@@ -98,10 +108,8 @@ impl Connections {
         let mut dial = {
             let mut peers = self.peers.lock();
             let entry = peers.entry(peer).or_default();
-            if let Some(link) = entry.links.iter().rev().find(|link| link.is_live()) {
-                // We chose this peer, so it needs no proof even if it opened the connection.
-                link.probation.pass(&link.connection);
-                return Ok(link.connection.clone());
+            if let Some(connection) = entry.choose() {
+                return Ok(connection);
             }
             // A closed channel means that the dial task died without a result.
             let under_way = entry.dial.clone().filter(|dial| dial.has_changed().is_ok());
@@ -115,7 +123,15 @@ impl Connections {
         };
         let dialed = dial.wait_for(Option::is_some).await;
         let dialed = dialed.ok().and_then(|dialed| dialed.clone());
-        dialed.unwrap_or_else(|| Err("the dial failed".to_owned()))
+        let dialed = dialed.unwrap_or_else(|| Err("the dial failed".to_owned()));
+        // A peer that has started meanwhile may have dialled this node.
+        dialed.or_else(|cause| {
+            self.peers
+                .lock()
+                .get(&peer)
+                .and_then(Peer::choose)
+                .ok_or(cause)
+        })
     }
 
     async fn dial(self: Arc<Self>, peer: NodeId, outcome: watch::Sender<Option<Dialed>>) {

@@ -50,7 +50,11 @@ async fn exchange(
     request: HostRequest,
 ) -> Result<Result<(), HostRefusal>, String> {
     connections.book().add_all(server.node, &server.addresses);
-    let connection = connections.to(server.node).await?;
+    let connection = match connections.to(server.node).await {
+        Ok(connection) => connection,
+        // That dial may have begun before the server ran, or its addresses were known.
+        Err(_) => connections.to(server.node).await?,
+    };
     let answer = ask_on(connections, &connection, request.clone()).await;
     if answer.is_ok() || connection.close_reason().is_none() {
         return answer;
