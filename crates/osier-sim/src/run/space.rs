@@ -35,6 +35,7 @@ pub(super) fn repair(world: &mut World) -> Vec<Core> {
     agree(world);
     let founder = world.knobs.founder();
     // Another device of the owner may have removed the first.
+    take_retractions_of(world, founder);
     let rejoin = world.prepare_join(founder, &world.owners_link());
     insist(world, &rejoin);
     for liar in world.nodes_honest()..world.node_count() {
@@ -62,6 +63,29 @@ fn repeat_proposed_retractions(world: &mut World) {
             let _ = world.attempt(node, &request(Change::Retract { topic, message }));
         }
     }
+}
+
+/// As the refusal of a device's return advises. Returns whether an admin has taken any.
+fn take_retractions_of(world: &mut World, returning: NodeIndex) -> bool {
+    let mut has_taken = false;
+    for node in world.running_nodes() {
+        let Some(log) = world.roster(node).cloned() else {
+            continue;
+        };
+        for &topic in log.roster().topics().keys() {
+            for (device, beyond, _) in log.roster().erasers(topic) {
+                let take = request(Change::Settle {
+                    topic,
+                    device,
+                    entries: beyond.entries,
+                    takes: true,
+                });
+                has_taken |=
+                    device == world.node_id(returning) && world.attempt(node, &take).is_ok();
+            }
+        }
+    }
+    has_taken
 }
 
 /// Only a lost server may need a person.
@@ -95,7 +119,9 @@ fn replace_server(world: &mut World) {
     world.run_while(AGREED_WITHIN, |world| {
         world.roster(founder).is_none() && world.roster(server).is_none()
     });
-    if !world.replace_server(founder, server) {
+    let is_replaced = world.replace_server(founder, server)
+        || take_retractions_of(world, founder) && world.replace_server(founder, server);
+    if !is_replaced {
         let last = world.replies.values().next_back().cloned();
         world.fail(format!(
             "progress: n{founder} cannot make n{server} the server: {last:?}"
@@ -162,9 +188,12 @@ fn cores(world: &mut World) -> Option<Vec<Core>> {
 pub(super) fn check_at_rest(world: &mut World, cores: &[Core]) {
     for node in world.running_nodes() {
         for topic in 0..world.topics.len() {
-            let is_reader = cores
-                .iter()
-                .any(|core| core.topic == topic && core.nodes.contains(&node));
+            // A topic of a dropped branch may have been recorded again since the cores were made.
+            let log = world
+                .sequencer()
+                .and_then(|sequencer| world.roster(sequencer));
+            let is_reader =
+                log.is_some_and(|log| reads(log.roster(), world.topic(topic), world.node_id(node)));
             if !is_reader && has_proven_window(world, node, topic) {
                 world.fail(format!(
                     "agreement: n{node} does not read topic {topic}, and proves a window in it"
