@@ -137,6 +137,9 @@ pub struct AddSpace {
     /// With a ticket: use the iroh relays that it names, from now until this node leaves.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub use_relay: Option<bool>,
+    /// With a link, on a removed device: confirms that its return may erase what it has retracted of its member's other devices.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub keep_retractions: Option<bool>,
 }
 
 /// Creates a topic in a space.

@@ -238,13 +238,16 @@ fn parse(stored: WireEntry) -> Result<SignedEntry, ViewError> {
     })
 }
 
-/// Whether a device has retracted entries of others beyond its cut, or at all if the store knows no cut (`CLO-17`).
-pub fn retracts_beyond_cut(view: &dyn View, device: NodeId) -> Result<bool, ViewError> {
+/// What a device has retracted of others beyond its cut, or at all if the store knows no cut (`CLO-17`).
+pub fn retracted_beyond_cut(
+    view: &dyn View,
+    device: NodeId,
+) -> Result<BTreeSet<EntryHash>, ViewError> {
     let cut = view.cut(&device)?.unwrap_or_default();
     let held = Held::read(view, device)?;
     let beyond: Vec<Tip> = held
         .places()
         .filter(|(seq, hash)| !cut.covers(*seq, *hash))
         .collect();
-    Ok(!held.foreign_targets(&beyond)?.is_empty())
+    held.foreign_targets(&beyond)
 }

@@ -73,7 +73,7 @@ pub use call::{
     Overwrite, Replacement, ReplacementStep, Restoration, Revocation, change_to_add_archive,
     has_joined,
 };
-pub use chains::retracts_beyond_cut;
+pub use chains::retracted_beyond_cut;
 pub use engine::{BucketStatement, Engine, EngineConfig, Now};
 pub use input::{
     AskId, BatchId, CommandId, DiskError, Input, LightSetup, PruneReport, SessionEvent, SessionKey,

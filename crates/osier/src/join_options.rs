@@ -37,6 +37,7 @@ use crate::light::JoinRole;
 pub struct JoinOptions {
     pub(crate) role: Option<JoinRole>,
     pub(crate) uses_relay: bool,
+    pub(crate) keeps_retractions: bool,
 }
 
 impl JoinOptions {
@@ -77,9 +78,20 @@ impl JoinOptions {
         self
     }
 
+    /// Confirms that no thief has had this removed device. Its return by a link may then erase what it has retracted of its
+    /// member's other devices. Without this, such a join fails and names those entries.
+    pub const fn keep_retractions(mut self) -> Self {
+        self.keeps_retractions = true;
+        self
+    }
+
     /// The options of a request to the local API.
     #[doc(hidden)]
     pub const fn of(role: Option<JoinRole>, uses_relay: bool) -> Self {
-        Self { role, uses_relay }
+        Self {
+            role,
+            uses_relay,
+            keeps_retractions: false,
+        }
     }
 }

@@ -31,6 +31,8 @@ export interface JoinSpaceOptions extends JoinOptions {
   signal?: AbortSignal;
   /** With a link to a closed space that has moved: the space's present ticket. */
   addressesOf?: string;
+  /** On a removed device that no thief has had: its return may erase what it has retracted of its member's other devices. */
+  keepRetractions?: boolean;
 }
 
 /** The calls on a node, however it is reached. Topics and spaces go by name, id or id prefix. */
@@ -87,7 +89,8 @@ export class Client extends Handle {
    */
   async joinSpace(ticket: string, options: JoinSpaceOptions = {}): Promise<SpaceHandle> {
     const present = options.addressesOf && wellFormed(options.addressesOf);
-    const body = { ...joining(ticket, options), addresses_of: present };
+    const keeps = options.keepRetractions || undefined;
+    const body = { ...joining(ticket, options), addresses_of: present, keep_retractions: keeps };
     const joined = await this.#transport.request<Space>("POST", "/v1/spaces", body);
     const listed = await awaitList(this.#transport, joined, options.signal);
     return SpaceHandle.open(this.#transport, this.#writes, listed);

@@ -278,6 +278,44 @@ fn a_recovered_device_does_not_deliver_a_thiefs_retraction() {
     }
 }
 
+/// CLO-17.
+#[test]
+fn an_old_phone_returns_the_last_copies_after_its_removal() {
+    let club = Club::found();
+    let link = |owner: &Node| {
+        owner
+            .ok(&["space", "device-link", "club"])
+            .trim()
+            .to_owned()
+    };
+    let phone = Node::start();
+    phone.ok(&["space", "join", &link(&club.owner)]);
+    let published = club.owner.ok(&["publish", TOPIC, "--text", "password"]);
+    let password = published.split_whitespace().last().unwrap();
+    wait_until("it has spread", || has(&phone, "password"));
+    let owner = club.owner.stop();
+    phone.ok(&["retract", TOPIC, password]);
+    publish(&phone, "last words");
+    wait_until("it is delivered", || has(&club.server, "last words"));
+    let phone = phone.stop();
+    drop(club.server);
+
+    let owner = Node::start_in(owner);
+    let _next = replace_server(&owner);
+    let removal = run(&owner.data(), &["space", "keep-devices", "club"]);
+    assert!(String::from_utf8_lossy(&removal.stderr).contains("last copy"));
+    let (way_back, phone) = (link(&owner), Node::start_in(phone));
+    let refusal = run(&phone.data(), &["space", "join", &way_back]);
+    assert!(
+        String::from_utf8_lossy(&refusal.stderr).contains(&password[..8]),
+        "{refusal:?}"
+    );
+    phone.ok(&["space", "join", &way_back, "--keep-retractions"]);
+    wait_until("both have returned", || {
+        has(&owner, "last words") && !has(&owner, "password")
+    });
+}
+
 /// CMP-228, STO-231.
 #[test]
 fn a_removed_author_keeps_what_was_not_delivered() {

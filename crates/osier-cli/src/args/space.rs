@@ -38,6 +38,10 @@ pub(crate) enum SpaceCommand {
         /// With a link to a closed space that has moved: a present ticket of that space
         #[arg(long, value_name = "TICKET")]
         addresses_of: Option<String>,
+        /// On a removed device that no thief has had: confirm that its return may erase what it has
+        /// retracted of its member's other devices
+        #[arg(long)]
+        keep_retractions: bool,
     },
     /// List the spaces of this node
     Ls,

@@ -182,6 +182,14 @@ pub(super) fn run(context: &Context, command: ClosedCommand) -> Result {
         }
     }
     let roster: Roster = node.post_slow(&path, &change)?;
+    if change.action == Action::KeepDevices
+        && roster
+            .topics
+            .iter()
+            .any(|topic| topic.lost_before.is_some())
+    {
+        context.out.note("a removed device may have the last copy of messages and retractions that were lost with a server; if you still have it, link it again and let it sync first");
+    }
     context.out.print(
         &roster,
         one_line(&outcome(&space, &change, &devices, &roster)),

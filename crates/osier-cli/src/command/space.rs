@@ -35,6 +35,7 @@ pub(crate) fn run(context: &Context, command: SpaceCommand) -> Result {
             delete_history,
             use_relay,
             addresses_of,
+            keep_retractions,
         } => {
             let request = AddSpace {
                 name: None,
@@ -43,6 +44,7 @@ pub(crate) fn run(context: &Context, command: SpaceCommand) -> Result {
                 role,
                 delete_history: delete_history.then_some(true),
                 use_relay: use_relay.then_some(true),
+                keep_retractions: keep_retractions.then_some(true),
                 ..AddSpace::default()
             };
             join(context, &request)

@@ -48,7 +48,7 @@ pub(crate) async fn add(
     Body(add): Body<AddSpace>,
 ) -> ApiResult<(StatusCode, Json<osier_api::Space>)> {
     check_closed(&add)?;
-    let space = match (add.name, add.ticket) {
+    let space = match (add.name.clone(), add.ticket.clone()) {
         (Some(name), None) => {
             check_name(&name)?;
             if add.role.is_some_and(|role| role != "archive") {
@@ -74,16 +74,7 @@ pub(crate) async fn add(
                 Some(present) => with_addresses_of(&ticket, present)?,
                 None => ticket,
             };
-            let may_delete = add.delete_history == Some(true);
-            let uses_relay = add.use_relay == Some(true);
-            join(
-                &shared,
-                &ticket,
-                add.role.as_deref(),
-                may_delete,
-                uses_relay,
-            )
-            .await?
+            join(&shared, &ticket, &add).await?
         }
         _ => {
             let hint = "send {\"name\": ...} for a new space or {\"ticket\": ...} to join one";
@@ -135,13 +126,7 @@ fn with_addresses_of(link: &str, ticket: &str) -> ApiResult<String> {
         .to_string())
 }
 
-async fn join(
-    shared: &Shared,
-    ticket: &str,
-    role: Option<&str>,
-    may_delete: bool,
-    uses_relay: bool,
-) -> ApiResult<Space> {
+async fn join(shared: &Shared, ticket: &str, add: &AddSpace) -> ApiResult<Space> {
     let link = ticket.parse::<SpaceLink>().ok();
     let ticket = match &link {
         Some(link) => link.ticket().clone(),
@@ -155,9 +140,9 @@ async fn join(
         );
         return Err(ApiError::bad(error, hint).with_route("/v1/topics"));
     }
-    let role = role.map(parse_join_role).transpose()?;
+    let role = add.role.as_deref().map(parse_join_role).transpose()?;
     if let Some(role) = role.filter(|role| role.reported() == Role::Replay)
-        && !may_delete
+        && add.delete_history != Some(true)
         && let Ok(known) = shared.osier.space(ticket.topic())
     {
         let mut changing = known.topics_in_its_role()?;
@@ -170,20 +155,19 @@ async fn join(
         }
     }
     let osier = &shared.osier;
+    let mut options = JoinOptions::of(role, add.use_relay == Some(true));
+    if add.keep_retractions == Some(true) {
+        options = options.keep_retractions();
+    }
     Ok(match link {
         Some(link) => {
-            let options = JoinOptions::of(role, uses_relay);
             let joined = osier.join_link_with(&link, options).await;
             let space = joined.map_err(join_error)?;
             // The caller's next request may name any of its topics.
             space.follow_roster().await?;
             space
         }
-        None => {
-            osier
-                .join_space_with(&ticket, JoinOptions::of(role, uses_relay))
-                .await?
-        }
+        None => osier.join_space_with(&ticket, options).await?,
     })
 }
 

@@ -116,6 +116,7 @@ class Osier:
         use_relay: bool = False,
         timeout: float = space_calls.LIST_TIMEOUT_S,
         addresses_of: str | None = None,
+        keep_retractions: bool = False,
     ) -> SpaceHandle:
         """Joins a space and its topics, and returns once the list of topics is here.
 
@@ -124,8 +125,10 @@ class Osier:
 
         A closed space takes an invite, a device link or a recovery link in place of the ticket.
         If the space has moved since the link was made, `addresses_of` takes its present ticket.
+        `keep_retractions` confirms that no thief has had this removed device: its return may then
+        erase what it has retracted of its member's other devices.
         """
-        joining = space_calls.join(ticket, role, use_relay, timeout, addresses_of)
+        joining = space_calls.join(ticket, role, use_relay, timeout, addresses_of, keep_retractions)
         label = self._transport.run(joining)
         return self._space_handle(label)
 

@@ -59,10 +59,15 @@ def join(
     role: str | None,
     use_relay: bool,
     addresses_of: str | None = None,
+    keep_retractions: bool = False,
 ) -> Steps[Label]:
     # Left out unless set, because a node of an earlier release refuses a field that it lacks.
     body = without_none(
-        ticket=ticket, role=role, use_relay=use_relay or None, addresses_of=addresses_of
+        ticket=ticket,
+        role=role,
+        use_relay=use_relay or None,
+        addresses_of=addresses_of,
+        keep_retractions=keep_retractions or None,
     )
     described = yield Request("POST", path(collection), body)
     return label(described)

@@ -54,10 +54,11 @@ def join(
     use_relay: bool,
     timeout_s: float,
     addresses_of: str | None,
+    keep_retractions: bool,
 ) -> Steps[Label]:
     before = yield from spaces()
     have_list = {space["id"] for space in before if space["version"] is not None}
-    space = yield from calls.join("spaces", ticket, role, use_relay, addresses_of)
+    space = yield from calls.join("spaces", ticket, role, use_relay, addresses_of, keep_retractions)
     # An app joins at every start, and must not wait for an owner who is away.
     if space.id in have_list:
         return space

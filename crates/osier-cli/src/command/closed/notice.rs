@@ -90,7 +90,7 @@ pub(super) fn of_roster(space: &str, roster: &Roster) -> Vec<String> {
         notices.push(format!("`osier space members {space}` lists changes that were lost with a server. Make those again that should stand; then `osier space accept-losses {space}` ends the list, on the owner with --recovery-link."));
     }
     for removal in &roster.suspended {
-        notices.push(format!("Suspended, because on a lost server {}. Remove what should stay away; the owner lifts all suspensions with `osier space accept-losses {space} --recovery-link LINK`.", removal.text));
+        notices.push(format!("Suspended, because on a lost server {}. Remove what should stay away (a device: its member runs `osier space keep-devices {space}`); the owner lifts all suspensions with `osier space accept-losses {space} --recovery-link LINK`.", removal.text));
     }
     for listed in roster.set_aside.iter().filter(|listed| !listed.dismissed) {
         let topic_name = roster
@@ -106,7 +106,7 @@ pub(super) fn of_roster(space: &str, roster: &Roster) -> Vec<String> {
                 listed.erases.len()
             ),
         };
-        notices.push(format!("Messages of the device {device} in {topic_name:?} are not shown: its access has ended, or was lost with a server. Edits may be among them.{erases} If you trust them, run `osier space settle {space} {topic} {device} --take {count}`; otherwise use --dismiss."));
+        notices.push(format!("Some messages of the device {device} in {topic_name:?} are not shown: its access has ended, or was lost with a server. Edits may be among them.{erases} If you trust them, run `osier space settle {space} {topic} {device} --take {count}`; otherwise use --dismiss."));
     }
     if let Some(nodes) = list(roster.outdated.iter().map(Hex::short)) {
         notices.push(format!(

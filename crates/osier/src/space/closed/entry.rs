@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use osier_core::{LinkKey, MemberId, Role, ServerToken, SpaceLink, Ticket, TopicSecret};
-use osier_roster::{LinkKind, Server, TermDraft};
+use osier_core::{EntryHash, LinkKey, MemberId, Role, ServerToken, SpaceLink, Ticket, TopicSecret};
+use osier_roster::{LinkKind, Log, Server, TermDraft};
 use osier_runtime::{random_bytes, wall_clock};
 use osier_status::RosterError;
-use osier_sync::{RosterCommand, has_joined, retracts_beyond_cut};
+use osier_sync::{RosterCommand, has_joined, retracted_beyond_cut};
 use osier_task::{Instant, sleep};
 
 use super::{refused, roster_error, servers::server_of};
@@ -16,6 +16,9 @@ use crate::{
 
 /// Enough for a node that has just started to get the roster.
 const REMOVAL_WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// The entries that a refusal names, so that it stays readable.
+const NAMED_MAX: usize = 10;
 
 impl Osier {
     /// Creates a *closed space*, whose topics go only to the devices of its members. This node's person is its owner.
@@ -123,6 +126,9 @@ impl Osier {
     /// As [`Osier::join_link`].
     pub async fn join_link_with(&self, link: &SpaceLink, options: JoinOptions) -> Result<Space> {
         self.enter(link.ticket(), options, async |space| {
+            if !options.keeps_retractions {
+                space.require_harmless_return(link).await?;
+            }
             space.admit(link).await?;
             space.require_own(link)
         })
@@ -165,7 +171,6 @@ impl Osier {
 
 impl Space {
     pub(super) async fn admit(&self, link: &SpaceLink) -> Result<()> {
-        self.require_harmless_return(link).await?;
         if self
             .log()
             .is_ok_and(|log| has_joined(&log, self.node.id(), link.record()))
@@ -184,40 +189,56 @@ impl Space {
 
     /// A thief may have written on a removed device, and all of that would count (`CLO-17`).
     pub(super) async fn require_harmless_return(&self, link: &SpaceLink) -> Result<()> {
+        let is_removed = |log: &Log| Membership::of(log, self.node.id()) == Membership::Removed;
+        // A link that is newer than the roster may follow a removal.
+        let doubtful_log = || {
+            self.log().ok().filter(|log| {
+                log.roster().is_upgraded() && (is_removed(log) || !log.contains(link.record()))
+            })
+        };
+        if doubtful_log().is_none() || self.retracted_for_others().await?.is_empty() {
+            return Ok(());
+        }
         let deadline = Instant::now() + REMOVAL_WAIT_MAX;
-        while let Ok(log) = self.log()
-            && log.roster().is_upgraded()
-        {
-            let is_removed = Membership::of(&log, self.node.id()) == Membership::Removed;
-            // A link that is newer than the roster may follow a removal.
-            let may_be_removed = is_removed || !log.contains(link.record());
-            if !may_be_removed || !self.has_retracted_for_others().await? {
-                break;
-            }
-            if is_removed {
-                let why = "this removed device has retractions, and its return would erase what other devices wrote; use the link on a new node";
-                return Err(refused(RosterError::NotPermitted(why.to_owned())));
-            }
-            if Instant::now() >= deadline {
-                let why = "this device cannot find out whether it was removed, in which case its return would erase what other devices wrote; use the link on a new node";
-                return Err(refused(RosterError::Unavailable(why.to_owned())));
-            }
+        while doubtful_log().is_some_and(|log| !is_removed(&log)) && Instant::now() < deadline {
             sleep(REMOVAL_WAIT_MAX / 20).await;
         }
-        Ok(())
+
+        // The cut has arrived with the removal, and may keep them all.
+        let erased = self.retracted_for_others().await?;
+        let Some(log) = doubtful_log().filter(|_| !erased.is_empty()) else {
+            return Ok(());
+        };
+        let named: Vec<String> = erased
+            .iter()
+            .take(NAMED_MAX)
+            .map(EntryHash::short)
+            .collect();
+        let effect = format!(
+            "its return would erase {} of the messages and values that other devices wrote, among them {}; if no thief has had it, join with the option to keep its retractions (`osier space join --keep-retractions`), and otherwise use the link on a new node",
+            erased.len(),
+            named.join(", ")
+        );
+        Err(refused(if is_removed(&log) {
+            RosterError::NotPermitted(format!("this device was removed, and {effect}"))
+        } else {
+            RosterError::Unavailable(format!(
+                "this device cannot find out whether it was removed, in which case {effect}"
+            ))
+        }))
     }
 
-    async fn has_retracted_for_others(&self) -> Result<bool> {
+    async fn retracted_for_others(&self) -> Result<Vec<EntryHash>> {
         let me = self.node.id();
+        let mut targets = Vec::new();
         for topic in self.joined_topics()? {
-            if topic
-                .read(move |view| retracts_beyond_cut(view, me).map_err(Error::read))
-                .await?
-            {
-                return Ok(true);
-            }
+            targets.extend(
+                topic
+                    .read(move |view| retracted_beyond_cut(view, me).map_err(Error::read))
+                    .await?,
+            );
         }
-        Ok(false)
+        Ok(targets)
     }
 
     /// A node stays the device of its member, so another member's link has not done what its holder expects.

@@ -121,10 +121,13 @@ pub(super) fn suspension(roster: &Roster, grant: Grant) -> Option<LostChange> {
                 named(topic)
             ),
         ),
-        Grant::Device(node) => (
-            roster.member_of(node),
-            format!("a device was removed: {node}"),
-        ),
+        Grant::Device(node) => {
+            let member = roster.member_of(node)?;
+            (
+                Some(member),
+                format!("a device was removed: {node}, of member {}", member.short()),
+            )
+        }
         Grant::Link(key) => (
             roster.links().get(&key).map(|link| link.maker),
             format!("a recovery link was replaced: {key}"),

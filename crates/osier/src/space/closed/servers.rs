@@ -207,6 +207,8 @@ impl Space {
                     result?;
                 }
                 ReplacementStep::Join => {
+                    // The new server may have told this node of its removal.
+                    self.require_harmless_return(recovery).await?;
                     self.admit(recovery).await?;
                     self.follow_roster().await?;
                 }
