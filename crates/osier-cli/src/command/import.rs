@@ -120,7 +120,8 @@ impl Import<'_> {
                     line,
                     content: Content::CutOff,
                 }) => {
-                    let what = format!("the input ends within the event of line {line}");
+                    let what =
+                        format!("the input ends within the event of line {line}, or its list");
                     read = Err(Failure::other(what)
                         .hint("It was cut off; get the whole of it, and import that"));
                 }
@@ -147,6 +148,9 @@ impl Import<'_> {
             (Content::Event(json), _) => {
                 self.lease.note_event(self.node, &json)?;
                 self.events.push(line, &json, report)?;
+            }
+            (Content::Text(bytes), _) if decode::has_event_in_other_encoding(&bytes) => {
+                return Err(Failure::usage(format!("the input changes between UTF-8 and UTF-16 at line {line}")).hint("Convert the files that it was joined from, as with `iconv -f UTF-16 -t UTF-8`, and join them again"));
             }
             // Text is permanent, and a guess could be wrong.
             (Content::Text(bytes), Some(_)) if is_legacy_text(&bytes) => {

@@ -30,7 +30,9 @@ pub(super) fn decode(input: impl Read + 'static) -> io::Result<impl Read> {
         )));
     }
     // Its byte order mark begins with that of UTF-16.
-    if matches!(head[..], [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..]) {
+    if matches!(head[..], [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..])
+        || is_unmarked_utf32(&head)
+    {
         return Err(io::Error::other(
             "it is UTF-32; convert it with `iconv -f UTF-32 -t UTF-8`",
         ));
@@ -61,13 +63,58 @@ fn unsupported_archive(head: &[u8]) -> Option<(&'static str, &'static str)> {
 }
 
 /// Without a byte order mark, the zero bytes of the first two characters give UTF-16 away
-/// (RFC 4627, section 3).
+/// (RFC 4627, section 3). In other scripts than Latin, those of a space or a line feed do.
 fn unmarked_utf16(head: &[u8]) -> Option<&'static Encoding> {
     match head {
         [1..=127, 0, 1..=127, 0, ..] => Some(UTF_16LE),
         [0, 1..=127, 0, 1..=127, ..] => Some(UTF_16BE),
-        _ => None,
+        // Two ASCII characters also read as one of UTF-16.
+        _ if head
+            .iter()
+            .take(16)
+            .all(|byte| byte.is_ascii_graphic() || byte.is_ascii_whitespace()) =>
+        {
+            None
+        }
+        _ => [UTF_16LE, UTF_16BE].into_iter().find(|encoding| {
+            let (text, _) = encoding.decode_without_bom_handling(head);
+            // The head may end within a character.
+            let text = text.trim_end_matches(char::REPLACEMENT_CHARACTER);
+            head.len().is_multiple_of(2) && text.contains([' ', '\n']) && text.chars().all(is_text)
+        }),
     }
+}
+
+fn is_unmarked_utf32(head: &[u8]) -> bool {
+    let (units, rest) = head.as_chunks::<4>();
+    let is_all_text = |read: fn([u8; 4]) -> u32| {
+        units
+            .iter()
+            .all(|unit| char::from_u32(read(*unit)).is_some_and(is_text))
+    };
+    units.len() > 1
+        && rest.is_empty()
+        && (is_all_text(u32::from_le_bytes) || is_all_text(u32::from_be_bytes))
+}
+
+fn is_text(character: char) -> bool {
+    character != char::REPLACEMENT_CHARACTER
+        && (!character.is_control() || character.is_ascii_whitespace())
+}
+
+/// Whether a line has an event in another encoding than the input began with, as after `>>` in PowerShell.
+pub(super) fn has_event_in_other_encoding(line: &[u8]) -> bool {
+    let contains =
+        |bytes: &[u8], part: &[u8]| bytes.windows(part.len()).any(|window| window == part);
+    let text = String::from_utf8_lossy(line);
+    let was_utf8 = |write: fn(u16) -> [u8; 2]| {
+        contains(
+            &text.encode_utf16().flat_map(write).collect::<Vec<u8>>(),
+            b"\"pubkey\"",
+        )
+    };
+    contains(line, b"\"\0p\0u\0b\0k\0e\0y\0\"")
+        || !line.is_ascii() && (was_utf8(u16::to_le_bytes) || was_utf8(u16::to_be_bytes))
 }
 
 #[cfg(test)]
@@ -112,6 +159,29 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn other_scripts_need_no_byte_order_mark() {
+        let text = "\u{434}\u{430}\n\u{43d}\u{435}\u{442}\n";
+        for write in [u16::to_le_bytes, u16::to_be_bytes] {
+            let bytes: Vec<u8> = text.encode_utf16().flat_map(write).collect();
+            assert_eq!(read(&bytes).unwrap(), text.as_bytes());
+        }
+        for write in [u32::to_le_bytes, u32::to_be_bytes] {
+            let bytes: Vec<u8> = text.chars().map(u32::from).flat_map(write).collect();
+            assert!(read(&bytes).unwrap_err().to_string().contains("UTF-32"));
+        }
+    }
+
+    #[test]
+    fn a_change_of_encoding_is_noticed() {
+        let event = r#"{"pubkey":"12"} "#;
+        let wide: Vec<u8> = event.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let is_mixed =
+            |parts: [&[u8]; 2]| has_event_in_other_encoding(&read(&parts.concat()).unwrap());
+        assert!(is_mixed([event.as_bytes(), &wide]) && is_mixed([&wide, event.as_bytes()]));
+        assert!(!is_mixed([&wide, &wide]) && !is_mixed([event.as_bytes(), TEXT.as_bytes()]));
     }
 
     #[test]

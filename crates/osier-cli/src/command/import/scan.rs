@@ -29,6 +29,41 @@ pub(super) struct Scanner<R> {
     text: Option<Vec<u8>>,
     /// The records of one object or line.
     ready: VecDeque<Record>,
+    ending: Ending,
+}
+
+/// Notices a cut between two events, or so early in one that it is not recognised.
+#[derive(Debug, Default)]
+struct Ending {
+    /// The first two bytes before any object, without white space.
+    opening: Vec<u8>,
+    has_object: bool,
+    /// Whether a `]` follows the last object.
+    is_closed: bool,
+}
+
+impl Ending {
+    const fn note_object(&mut self) {
+        self.has_object = true;
+        self.is_closed = false;
+    }
+
+    fn note_text(&mut self, text: &[u8]) {
+        self.is_closed |= text.contains(&b']');
+        if !self.has_object {
+            self.opening
+                .extend(text.trim_ascii().iter().take(2 - self.opening.len()));
+        }
+    }
+
+    /// `last_line` has no line end.
+    fn is_cut_off(&self, last_line: &[u8]) -> bool {
+        let is_open_list = self.opening == b"[" && !self.is_closed;
+        let is_open_object = last_line.starts_with(b"{")
+            && serde_json::from_slice::<serde_json::Value>(last_line)
+                .is_err_and(|error| error.is_eof());
+        self.has_object && (is_open_list || is_open_object)
+    }
 }
 
 impl<R: Read> Scanner<R> {
@@ -44,6 +79,7 @@ impl<R: Read> Scanner<R> {
             line: 1,
             text: Some(Vec::new()),
             ready: VecDeque::new(),
+            ending: Ending::default(),
         };
         scanner.refill();
         // Where line feeds end lines, a lone carriage return is part of the text.
@@ -81,12 +117,14 @@ impl<R: Read> Scanner<R> {
             self.ready
                 .extend(contents.into_iter().map(|content| Record { line, content }));
             self.line += rest[..length].split(|byte| *byte == self.newline).count() as u64 - 1;
+            self.ending.note_object();
             self.offset += length;
             self.text = None;
             return;
         }
         let is_text = |byte: &&u8| **byte != b'{' && **byte != self.newline;
         let length = 1 + rest[1..].iter().take_while(is_text).count();
+        self.ending.note_text(&rest[..length]);
         // One byte more than the limit may still be a carriage return.
         if let Some(text) = &mut self.text
             && text.len() <= ITEM_BYTES_MAX + 1
@@ -120,8 +158,17 @@ impl<R: Read> Iterator for Scanner<R> {
             } else if let Some(error) = self.error.take() {
                 // The last line may be incomplete.
                 self.text = None;
+                self.ending = Ending::default();
                 return Some(Err(error));
             } else {
+                if mem::take(&mut self.ending).is_cut_off(self.text.as_deref().unwrap_or_default())
+                {
+                    self.text = None;
+                    self.ready.push_back(Record {
+                        line: self.line,
+                        content: Content::CutOff,
+                    });
+                }
                 self.end_line();
                 break;
             }

@@ -138,3 +138,20 @@ proptest! {
         prop_assert!(found.map(|record| record.2).eq(parts.into_iter().map(|part| part.1)));
     }
 }
+
+#[test]
+fn a_cut_between_events_is_noticed() {
+    let is_cut = |input: &str| scan(input, true).iter().any(|(.., what)| what == "cut off");
+    let first = event("a").to_string();
+    for tail in ["", ",", ",\n", ",\n{"] {
+        assert!(is_cut(&format!("[\n{first}{tail}")), "{tail}");
+    }
+    assert!(is_cut(&format!("{first}\n{{")));
+    for whole in [
+        format!("[{first}]"),
+        format!("[info] {first}"),
+        format!("{first}\n{{\n"),
+    ] {
+        assert!(!is_cut(&whole), "{whole}");
+    }
+}
