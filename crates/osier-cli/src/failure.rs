@@ -74,6 +74,7 @@ impl From<DaemonError> for Failure {
             DaemonError::NoTopic { .. } => Exit::NotFound,
             DaemonError::EventIndex(_) => Exit::Store,
             DaemonError::RelayKey { .. }
+            | DaemonError::GatedKinds { .. }
             | DaemonError::Relay(_)
             | DaemonError::IrohRelay { .. }
             | DaemonError::Members(_)

@@ -57,6 +57,7 @@ impl Daemon {
         for space in osier.spaces()? {
             space.follow().await?;
         }
+        nostr::gated_kinds::save(&config)?;
         let attached = nostr::attach(&*reporter, bridge, osier)?;
         // Subscribed before the names are resolved, so that no change in between is missed.
         let mut topic_changes = osier.topic_changes();

@@ -17,6 +17,8 @@ pub enum DaemonError {
     Config(#[from] ConfigError),
     #[error("cannot write {}: {cause}", path.display())]
     RelayKey { path: PathBuf, cause: io::Error },
+    #[error("cannot use the list of gated kinds in {}: {cause}", path.display())]
+    GatedKinds { path: PathBuf, cause: io::Error },
     #[error("the index of Nostr events cannot be used: {0}")]
     EventIndex(#[source] RelayError),
     #[error("the Nostr relay cannot be served: {0}")]
@@ -60,6 +62,9 @@ impl DaemonError {
                 "`osier topic ls` lists the topics; set {key} to one, or listen_relay to \"off\""
             ),
             Self::TopicNotServed { id, .. } => format!("add {id} to relay.topics"),
+            Self::GatedKinds { .. } => {
+                "start the node with its settings, which writes that file".to_owned()
+            }
             Self::Stopped { .. } => "start the node again, and report this with its log".to_owned(),
             Self::RelayKey { .. }
             | Self::EventIndex(_)

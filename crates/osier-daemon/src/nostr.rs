@@ -4,12 +4,14 @@
 //! | --- | --- |
 //! | `settings` | translates the `[relay]` section into the relay's settings |
 //! | [`destination`], `target` | which topics receive published events |
+//! | `gated_kinds` | keeps the gate shut for commands on the stopped node |
 //! | `mirror` | transfers with other relays |
 //! | `figures` | the counters of a running relay |
 //! | `service` | what the local API's Nostr and moderation routes work with |
 
 pub mod destination;
 mod figures;
+pub(crate) mod gated_kinds;
 mod mirror;
 mod service;
 mod settings;
@@ -18,7 +20,7 @@ mod target;
 use std::net::SocketAddr;
 
 use osier::Osier;
-use osier_relay::{Attached, Bridge, RelayError, Server, Target};
+use osier_relay::{Attached, Bridge, Gate, RelayError, Server, Target};
 
 pub use self::mirror::{parse_key, reconnect_delay, with_hex_keys};
 pub(crate) use self::{
@@ -33,6 +35,15 @@ use crate::{DaemonError, Reporter, config::Config, error::Result, iroh_relay::Se
 /// Creates the event index, which must exist before the node opens its store.
 pub(crate) fn prepare(config: &Config) -> Bridge {
     Bridge::new(settings(config))
+}
+
+/// Like [`prepare`], and also gates what the node's last run has.
+pub(crate) fn prepare_offline(config: &Config) -> Result<Bridge> {
+    let mut settings = settings(config);
+    let mut kinds = gated_kinds::saved(&config.data_dir)?;
+    kinds.extend(settings.nostr.gate.kinds());
+    settings.nostr.gate = Gate::of(kinds);
+    Ok(Bridge::new(settings))
 }
 
 /// Catches the event index up with the log.

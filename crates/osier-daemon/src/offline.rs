@@ -24,7 +24,7 @@ pub struct OfflineNode {
 
 impl OfflineNode {
     pub async fn open(config: &Config, reporter: &dyn Reporter) -> Result<Self> {
-        let bridge = nostr::prepare(config);
+        let bridge = nostr::prepare_offline(config)?;
         let osier = builder(config, &bridge).open().await?;
         let attached = nostr::attach(reporter, bridge, &osier)?;
         let nostr = Arc::new(NostrService::new(&attached, &osier, config));

@@ -320,7 +320,7 @@ impl Attached {
         });
         tasks.spawn(doubts::warn(Arc::clone(&relay), watcher.completion()));
         tasks.spawn(refusal::report(
-            relay.osier.clone(),
+            Arc::clone(&relay),
             appender.refused.subscribe(),
         ));
         tasks.spawn(withheld::warn(Arc::clone(&relay), watcher.completion()));

@@ -51,6 +51,8 @@ pub struct Settings {
     pub group_late_s: u64,
     /// Whether bodies of permanently hidden events are removed from the log (`NOS-211`).
     pub drop_hidden: bool,
+    /// The node's limit (`STO-230`), by which the relay tells that it is full.
+    pub topic_bytes_max: Option<u64>,
     pub connections_max: usize,
     pub connections_per_ip_max: usize,
     /// Trusted proxies. They must set `X-Forwarded-For`, or clients can forge it.
@@ -127,7 +129,7 @@ impl Settings {
             compression: true,
             group_creators: BTreeSet::new(),
             group_late_s: 3_600,
-            drop_hidden: true,
+            drop_hidden: true, topic_bytes_max: None,
             connections_max: limit::CONNECTIONS_MAX,
             connections_per_ip_max: limit::CONNECTIONS_PER_IP_MAX,
             proxies: Proxies::default(),

@@ -8,10 +8,11 @@ use serde_json::json;
 use crate::support::{
     client::{Client, ids, now},
     node::{Folder, Node, is_complete},
+    program::Program,
     wait_until,
 };
 
-const GATED: (&str, &str) = ("OSIER_RELAY_GATED_KINDS", "4,78,30078");
+const GATED: (&str, &str) = ("OSIER_RELAY_GATED_KINDS", "78,30078");
 const GROUPS: (&str, &str) = ("OSIER_RELAY_GROUPS", "true");
 
 #[test]
@@ -84,4 +85,23 @@ fn app_data_in_a_group_is_served_once_and_only_to_its_author() {
     wait_until("it finds those of another key", || {
         node.ok(&["status"]).contains("copy relay.key")
     });
+}
+
+#[test]
+fn a_stopped_node_pushes_nothing_that_it_has_gated() {
+    let (node, other) = (Node::start_with(Folder::new(), &[GATED]), Node::start());
+    let events = [1, 4, 30_078].map(|kind| testing::event(1, 1, kind, &[], ""));
+    let mut anonymous = Client::connect(&node);
+    anonymous.publish_all(&events);
+    assert_eq!(anonymous.req("s", &[json!({})]).ids, ids([&events[0]]));
+
+    let folder = node.stop();
+    Program::present().ok(
+        &folder.path(),
+        &["nostr", "push", &format!("ws://{}", other.relay())],
+    );
+    assert_eq!(
+        Client::connect(&other).req("s", &[json!({})]).ids,
+        ids([&events[0]])
+    );
 }

@@ -50,3 +50,21 @@ fn a_relay_is_ready_again_once_it_has_room() {
     wait_until("it is ready", || node.ask("/readyz").0 == 200);
     wait_until("it stores events", || client.publish(&late).0);
 }
+
+#[test]
+fn a_full_relay_says_so_after_a_start_and_tells_how_to_delete() {
+    let limit = [("OSIER_LIMITS_TOPIC_BYTES_MAX", "20000")];
+    let node = Node::start_with(Folder::new(), &limit);
+    Client::connect(&node).publish_all([&testing::note(1, 1, &"x".repeat(30_000))]);
+    let node = Node::start_with(node.stop(), &limit);
+    wait_until("it is not ready", || {
+        node.ask("/readyz").1.contains("topic_full")
+    });
+
+    let id = "ab".repeat(32);
+    let tag: &[&str] = &["e", &id];
+    let [long, short] = [50, 20].map(|count| testing::event(1, now(), 5, &vec![tag; count], ""));
+    let mut client = Client::connect(&node);
+    assert!(client.publish(&long).1.contains("at most 20"));
+    client.publish_all([&short]);
+}

@@ -15,6 +15,7 @@ pub(crate) fn settings(config: &Config) -> Settings {
     Settings {
         urls: relay.urls.clone(),
         any_path: relay.any_path,
+        topic_bytes_max: Some(config.limits.topic_bytes_max).filter(|bytes| *bytes > 0),
         origins: relay.origins.clone(),
         topics: (!relay.topics.is_empty()).then(|| relay.topics.iter().copied().collect()),
         nostr: protocol(relay),
@@ -63,14 +64,18 @@ fn identity(relay: &RelayConfig, defaults: Identity) -> Identity {
     }
 }
 
+fn gate(relay: &RelayConfig) -> Gate {
+    let mut kinds = relay.gated_kinds.clone();
+    if relay.gate_messages {
+        kinds.extend(Gate::default().kinds());
+    }
+    Gate::of(kinds)
+}
+
 fn protocol(relay: &RelayConfig) -> NostrSettings {
     let quota = |per_minute| (per_minute > 0).then_some(per_minute);
     NostrSettings {
-        gate: if relay.gate_messages {
-            Gate::of(relay.gated_kinds.clone())
-        } else {
-            Gate::open()
-        },
+        gate: gate(relay),
         hints: relay.eose_hints,
         counts: relay.count,
         read: relay.read,

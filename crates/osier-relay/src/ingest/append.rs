@@ -17,7 +17,7 @@ use osier_nostr_db::{Admission, EventIndex};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
-use super::budget::IngestPermit;
+use super::{budget::IngestPermit, refusal::removal_too_large};
 use crate::{
     clock::Clock,
     ingest::{
@@ -184,6 +184,12 @@ impl Appender {
                 Cause::of(error).is_lack_of_room() && nip09::is_exempt_removal(&pending.event)
             };
             let removals: Vec<Pending> = batch.extract_if(.., may_fit).collect();
+            let is_too_large = |pending: &mut Pending| {
+                Cause::of(error).is_lack_of_room() && pending.event.kind().is_removal()
+            };
+            for pending in batch.extract_if(.., is_too_large) {
+                pending.answer(Published::Refused(removal_too_large()));
+            }
             if !removals.is_empty() {
                 let written = self.store(target, topic, &removals).await;
                 answer_all(removals, &written);

@@ -1,14 +1,16 @@
 //! Why the node does not store events, for the client's `OK` and for the operator (`NOS-263`).
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use osier::{CommandError, Error, ErrorKind, Fault, NodeError, Osier, TopicId};
 use osier_nostr::{Prefix, Reason};
 use tokio::{
     sync::watch,
     task::block_in_place,
-    time::{Instant, sleep},
+    time::{Instant, sleep, timeout},
 };
+
+use crate::relay::Relay;
 
 /// A node that is not ready may get no more events, so it must find out by itself that it has room again.
 const CHECK_EVERY: Duration = Duration::from_secs(2);
@@ -56,6 +58,14 @@ impl Cause {
     pub(crate) const fn is_lack_of_room(self) -> bool {
         matches!(self, Self::TopicFull(_) | Self::DiskFull)
     }
+}
+
+/// For a request to delete that is too large for the room that is kept for those.
+pub(crate) fn removal_too_large() -> Reason {
+    Reason::new(
+        Prefix::Error,
+        "the relay is full, and takes only short requests to delete; name at most 20 events in each",
+    )
 }
 
 /// The reason to give the client.
@@ -122,9 +132,19 @@ impl Refused {
 }
 
 /// Lists the last refusal among the node's problems for as long as its cause lasts.
-pub(crate) async fn report(osier: Osier, mut refusals: watch::Receiver<Option<Refused>>) {
-    while refusals.changed().await.is_ok() {
-        let Some(refused) = refusals.borrow_and_update().clone() else {
+pub(crate) async fn report(relay: Arc<Relay>, mut refusals: watch::Receiver<Option<Refused>>) {
+    let osier = &relay.osier;
+    let mut at_start = find_lack_of_room(&relay, true).await;
+    loop {
+        let found = match at_start.take() {
+            None => match timeout(CHECK_EVERY, refusals.changed()).await {
+                Ok(Ok(())) => refusals.borrow_and_update().clone(),
+                Ok(Err(_)) => return,
+                Err(_) => find_lack_of_room(&relay, false).await,
+            },
+            found => found,
+        };
+        let Some(refused) = found else {
             continue;
         };
         // `/readyz` shows only this word.
@@ -141,11 +161,41 @@ pub(crate) async fn report(osier: Osier, mut refusals: watch::Receiver<Option<Re
         }
         loop {
             let began = Instant::now();
-            if !block_in_place(|| refused.lasts(&osier)) {
+            if !block_in_place(|| refused.lasts(osier)) {
                 break;
             }
             sleep(CHECK_EVERY.max(began.elapsed() * REST_PER_CHECK)).await;
         }
         health.succeed();
     }
+}
+
+/// A relay is also full when no client has tried it yet: after a start, or by what other nodes have accepted.
+async fn find_lack_of_room(relay: &Relay, is_start: bool) -> Option<Refused> {
+    let target = relay.target.borrow().clone();
+    for topic in target.topics() {
+        if !is_start
+            && topic
+                .completion()
+                .await
+                .is_none_or(|detail| detail.refusal.is_none())
+        {
+            continue;
+        }
+        let of_topic = relay
+            .settings()
+            .server
+            .topic_bytes_max
+            .map(CommandError::TopicFull);
+        let of_disk = CommandError::DiskFull("it has no room beyond its reserve".to_owned());
+        for cause in of_topic.into_iter().chain([of_disk]) {
+            let refused = Refused::new(topic.id(), &Error::Node(NodeError::Command(cause)))?;
+            // Most nodes have nothing to do with Nostr, and must stay ready.
+            let has_events = || relay.index.view()?.has_events();
+            if block_in_place(|| has_events().unwrap_or(true) && refused.lasts(&relay.osier)) {
+                return Some(refused);
+            }
+        }
+    }
+    None
 }
