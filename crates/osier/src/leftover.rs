@@ -1,10 +1,13 @@
 //! What leaving does not delete, because it may exist nowhere else (`STO-231`).
 
-use osier_core::{NodeId, Role, Seq, SpaceLink, Ticket, TopicId, WireEntry};
+use osier_core::{EntryHash, NodeId, Retraction, Role, Seq, SpaceLink, Ticket, TopicId, WireEntry};
 use osier_session::{View, ViewError};
-use osier_sync::Archived;
+use osier_sync::{Archived, retracted_beyond_cut};
 
-use crate::{Error, Osier, Result, Space, Topic, page::blocking};
+use crate::{
+    Error, Osier, Result, Space, Topic,
+    page::{blocking, stored},
+};
 
 /// What a node has kept of a topic or a closed space that it has left. Joining again puts it back.
 #[derive(Debug, Clone)]
@@ -66,19 +69,32 @@ impl Topic {
         let keeps_log =
             self.is_owned() || self.role() == Role::Archive || archived == Archived::everything();
         let me = self.inner.id();
-        let read =
-            self.read(move |view| last_copies(view, me, &archived, keeps_log).map_err(Error::read));
+        let read = self.read(move |view| {
+            let entries = last_copies(view, me, &archived, keeps_log).map_err(Error::read)?;
+            let erased = erased_by(&entries, view, me)?;
+            Ok((entries, erased))
+        });
         // A topic that cannot be read must still be removable.
-        let Ok(entries) = read.await else {
+        let Ok((entries, erased)) = read.await else {
             return Ok(());
         };
+        let is_upgraded = self
+            .roster_log()
+            .ok()
+            .flatten()
+            .is_some_and(|log| log.roster().is_upgraded());
+        let erases = self
+            .ticket
+            .closed_space()
+            .filter(|_| is_upgraded)
+            .map(|space| (space, erased));
         let (store, ticket) = (self.inner.store()?, Ticket::clone(&self.ticket));
         blocking(move || {
             if keeps_log {
                 store.keep_log(&ticket)?;
             }
             if !entries.is_empty() {
-                store.keep_entries(ticket.topic(), &entries)?;
+                store.keep_entries(ticket.topic(), &entries, erases)?;
             }
             Ok(())
         })
@@ -87,6 +103,20 @@ impl Topic {
 }
 
 impl Space {
+    /// What would be erased of other devices if this space's leftovers were put back (`CLO-17`).
+    pub(crate) fn erased_by_leftovers(&self) -> Result<Vec<EntryHash>> {
+        let store = self.control().inner.store()?;
+        let mut erased = Vec::new();
+        for topic in store.topics_with_leftover()? {
+            if let Some((space, targets)) = store.leftover(topic)?.erases
+                && space == self.id()
+            {
+                erased.extend(targets);
+            }
+        }
+        Ok(erased)
+    }
+
     pub(crate) async fn keep_recovery_link(&self) -> Result<()> {
         // Without a roster, it is the link of no member.
         if !self.is_closed() || self.roster().is_err() {
@@ -98,6 +128,19 @@ impl Space {
         let (store, id) = (self.control().inner.store()?, self.id());
         blocking(move || Ok(store.keep_recovery_link(id, link.to_string())?)).await
     }
+}
+
+/// What this node's retractions among these entries would erase of other devices.
+fn erased_by(entries: &[WireEntry], view: &dyn View, me: NodeId) -> Result<Vec<EntryHash>> {
+    let mut targets = Vec::new();
+    for entry in entries {
+        targets.extend(Retraction::of(&*stored(entry.clone())?).map(|record| record.target()));
+    }
+    if !targets.is_empty() {
+        let foreign = retracted_beyond_cut(view, me).map_err(Error::read)?;
+        targets.retain(|target| foreign.contains(target));
+    }
+    Ok(targets)
 }
 
 fn last_copies(

@@ -310,6 +310,12 @@ fn an_old_phone_returns_the_last_copies_after_its_removal() {
         String::from_utf8_lossy(&refusal.stderr).contains(&password[..8]),
         "{refusal:?}"
     );
+    phone.ok(&["space", "leave", "club"]);
+    let refusal = run(&phone.data(), &["space", "join", &way_back]);
+    assert!(
+        String::from_utf8_lossy(&refusal.stderr).contains(&password[..8]),
+        "{refusal:?}"
+    );
     phone.ok(&["space", "join", &way_back, "--keep-retractions"]);
     wait_until("both have returned", || {
         has(&owner, "last words") && !has(&owner, "password")

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use osier_core::{
-    Control, Cut, Note, Ticket, TopicId, WireEntry, WriteAccess, decode_canonical, encode_canonical,
+    Control, Cut, EntryHash, Note, Ticket, TopicId, WireEntry, WriteAccess, decode_canonical,
+    encode_canonical,
 };
 use redb::ReadableTable;
 
@@ -29,6 +30,8 @@ pub struct Leftover {
     pub ticket: Option<String>,
     /// Of a closed space whose member has not saved it.
     pub recovery_link: Option<String>,
+    /// The topic's closed space, and what the entries would erase of other devices there (`CLO-17`).
+    pub erases: Option<(TopicId, Vec<EntryHash>)>,
 }
 
 impl Store {
@@ -59,8 +62,14 @@ impl Store {
         })
     }
 
-    pub fn keep_entries(&self, topic: TopicId, entries: &[WireEntry]) -> Result<(), StoreError> {
+    pub fn keep_entries(
+        &self,
+        topic: TopicId,
+        entries: &[WireEntry],
+        erases: Option<(TopicId, Vec<EntryHash>)>,
+    ) -> Result<(), StoreError> {
         self.change_leftover(topic, |tables, leftover| {
+            leftover.erases = erases;
             entries.iter().try_for_each(|entry| {
                 tables.leftover_entry.insert(
                     &leftover.next_key(topic),
@@ -118,13 +127,14 @@ impl Store {
                 entries,
                 ticket,
                 recovery_link,
+                erases,
             } = leftover;
             remove_range(
                 &mut tables.leftover_entry,
                 entry_key(topic, entries)..=entry_key(topic, u64::MAX),
             )?;
             if entries > 0 || recovery_link.is_some() {
-                let row = encode_canonical(&(entries, ticket, recovery_link));
+                let row = encode_canonical(&(entries, ticket, recovery_link, erases));
                 tables.leftover.insert(topic.as_bytes(), row.as_slice())?;
             }
             Ok(())
@@ -205,12 +215,13 @@ impl Store {
 
 impl Leftover {
     fn decode(row: &[u8]) -> Result<Self> {
-        let (entries, ticket, recovery_link) =
+        let (entries, ticket, recovery_link, erases) =
             decode_canonical("leftover row", row, usize::MAX).map_err(Cause::invalid)?;
         Ok(Self {
             entries,
             ticket,
             recovery_link,
+            erases,
         })
     }
 

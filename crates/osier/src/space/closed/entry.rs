@@ -189,6 +189,14 @@ impl Space {
 
     /// A thief may have written on a removed device, and all of that would count (`CLO-17`).
     pub(super) async fn require_harmless_return(&self, link: &SpaceLink) -> Result<()> {
+        let erased = self.erased_by_leftovers()?;
+        if !erased.is_empty() {
+            return Err(refused(RosterError::NotPermitted(format!(
+                "this device has kept retractions when it left, and {}",
+                effect_of_return(&erased)
+            ))));
+        }
+
         let is_removed = |log: &Log| Membership::of(log, self.node.id()) == Membership::Removed;
         // A link that is newer than the roster may follow a removal.
         let doubtful_log = || {
@@ -209,16 +217,7 @@ impl Space {
         let Some(log) = doubtful_log().filter(|_| !erased.is_empty()) else {
             return Ok(());
         };
-        let named: Vec<String> = erased
-            .iter()
-            .take(NAMED_MAX)
-            .map(EntryHash::short)
-            .collect();
-        let effect = format!(
-            "its return would erase {} of the messages and values that other devices wrote, among them {}; if no thief has had it, join with the option to keep its retractions (`osier space join --keep-retractions`), and otherwise use the link on a new node",
-            erased.len(),
-            named.join(", ")
-        );
+        let effect = effect_of_return(&erased);
         Err(refused(if is_removed(&log) {
             RosterError::NotPermitted(format!("this device was removed, and {effect}"))
         } else {
@@ -255,4 +254,17 @@ impl Space {
             _ => Ok(()),
         }
     }
+}
+
+fn effect_of_return(erased: &[EntryHash]) -> String {
+    let named: Vec<String> = erased
+        .iter()
+        .take(NAMED_MAX)
+        .map(EntryHash::short)
+        .collect();
+    format!(
+        "its return would erase {} of the messages and values that other devices wrote, among them {}; if no thief has had it, join with the option to keep its retractions (`osier space join --keep-retractions`), and otherwise use the link on a new node",
+        erased.len(),
+        named.join(", ")
+    )
 }
