@@ -323,11 +323,10 @@ impl Log {
     /// Whether anything of a topic may go to a node, by any path (`ROS-19`).
     pub fn may_receive(&self, topic: TopicId, node: NodeId) -> bool {
         let relies_on = |grant| self.relies_on(grant);
-        let is_held_back = self
-            .losses
-            .iter()
-            .any(|loss| loss.holds_back(topic, self.roster()));
-        self.fork.is_none() && !is_held_back && self.roster().admits(topic, node, &relies_on)
+
+        self.fork.is_none()
+            && !self.holds_back(topic)
+            && self.roster().admits(topic, node, &relies_on)
     }
 
     fn relies_on(&self, grant: Grant) -> bool {

@@ -188,7 +188,7 @@ pub(super) fn run(context: &Context, command: ClosedCommand) -> Result {
             .iter()
             .any(|topic| topic.lost_before.is_some())
     {
-        context.out.note("a removed device may have the last copy of messages and retractions that were lost with a server; if you still have it, link it again and let it sync first");
+        context.out.note("a removed device may have the last copy of messages and retractions that were lost with a server; if it has not synced since, and no thief has had it, link it again for that");
     }
     context.out.print(
         &roster,

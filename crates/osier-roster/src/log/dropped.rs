@@ -116,6 +116,22 @@ impl Log {
         held.unwrap_or_else(|| self.roster().write_access(topic, device))
     }
 
+    /// Whether a topic waits for the sequencer to answer a lost removal, because a thief may have retracted in it (`CLO-17`).
+    pub fn holds_back(&self, topic: TopicId) -> bool {
+        self.losses
+            .iter()
+            .any(|loss| loss.holds_back(topic, self.roster()))
+    }
+
+    /// Likewise for one of the roster's own retractions.
+    pub fn holds_back_retraction(&self, topic: TopicId, message: EntryHash) -> bool {
+        self.roster().is_upgraded()
+            && self
+                .losses
+                .iter()
+                .any(|loss| loss.holds_back_retraction(topic, message))
+    }
+
     /// Whether an undecided retraction would remove an entry's content. A dispute outlasts the loss of its record.
     pub fn disputes(&self, entry: &Entry) -> bool {
         let is_lost_dispute = |record: &Record| {

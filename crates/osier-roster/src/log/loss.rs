@@ -8,10 +8,15 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use osier_core::{NodeId, RecordHash, TopicId, WriteAccess};
+use osier_core::{EntryHash, NodeId, RecordHash, TopicId, WriteAccess};
 
 use super::{Chain, precedence::beats};
-use crate::{grant::Grant, record::Record, roster::Roster};
+use crate::{
+    change::Change,
+    grant::Grant,
+    record::{Body, Record},
+    roster::Roster,
+};
 
 #[derive(Debug, Clone)]
 pub(super) struct Loss {
@@ -22,6 +27,8 @@ pub(super) struct Loss {
     removals: BTreeSet<RecordHash>,
     /// The devices that they have removed, and that could retract what others wrote (`CLO-17`).
     suspects: Vec<NodeId>,
+    /// What the new branch has retracted for devices that are no admin's on the dropped one.
+    retractions: BTreeSet<(TopicId, EntryHash)>,
     /// What was granted where the branches parted, and has been removed on neither.
     reliable: BTreeSet<Grant>,
     /// Whether the new branch has reached the term that makes it win. Its earlier states may be older than
@@ -64,6 +71,7 @@ impl Loss {
             shared,
             removals,
             suspects,
+            retractions: BTreeSet::new(),
             reliable,
             has_won: false,
         }
@@ -77,6 +85,15 @@ impl Loss {
         let last = chain.records.len() - 1;
         for grant in &chain.removed[last] {
             self.reliable.remove(grant);
+        }
+        let dropped = &self.dropped.roster;
+        if let Body::Change { request, .. } = chain.records[last].body()
+            && let Change::Retract { topic, message } = *request.change()
+            && !dropped
+                .live_member_of(request.signer())
+                .is_some_and(|member| dropped.is_admin(member))
+        {
+            self.retractions.insert((topic, message));
         }
         if !self.has_won && chain.records[last].term().is_some() {
             self.has_won = beats(&chain.records, &self.dropped.records);
@@ -115,11 +132,15 @@ impl Loss {
 
     /// Whether a topic may have retractions that count only because a removal was lost.
     pub(super) fn holds_back(&self, topic: TopicId, roster: &Roster) -> bool {
+        let has_cut = |device: &NodeId| self.held_access(topic, *device, roster).is_some();
         !self.is_settled()
-            && self
-                .suspects
-                .iter()
-                .any(|device| self.held_access(topic, *device, roster).is_some())
+            && roster.is_upgraded()
+            && (self.retractions.iter().any(|(of, _)| *of == topic)
+                || self.suspects.iter().any(has_cut))
+    }
+
+    pub(super) fn holds_back_retraction(&self, topic: TopicId, message: EntryHash) -> bool {
+        !self.is_settled() && self.retractions.contains(&(topic, message))
     }
 
     /// The dropped cut of a device, if the present branch has not made the same. Only an upgraded one will answer it.

@@ -96,6 +96,14 @@ impl Roster {
             Proposal::Retraction { topic, message } => {
                 require_effect(self.lacks_retraction(*topic, *message))?;
             }
+            Proposal::Doubted { topic, message } => {
+                let listed = self
+                    .topics
+                    .get_mut(topic)
+                    .ok_or(Refusal::UnknownTopic(*topic))?;
+                listed.retracted.remove(message);
+                self.last_removal = place;
+            }
         }
         self.proposals.insert(dropped, proposal.clone());
         Ok(())
@@ -112,7 +120,9 @@ impl Roster {
         &self,
     ) -> impl Iterator<Item = (RecordHash, TopicId, EntryHash)> {
         self.proposals.iter().filter_map(|(dropped, proposal)| {
-            let Proposal::Retraction { topic, message } = *proposal else {
+            let (Proposal::Retraction { topic, message } | Proposal::Doubted { topic, message }) =
+                *proposal
+            else {
                 return None;
             };
             self.lacks_retraction(topic, message)
@@ -138,14 +148,18 @@ impl Roster {
     pub fn topic_created_by(&self, record: &Record) -> Option<TopicId> {
         match self.proposal_for(record)? {
             Proposal::Topic { maker, topic } => Some(topic.id(self.space, maker)),
-            Proposal::Retraction { .. } => None,
+            Proposal::Retraction { .. } | Proposal::Doubted { .. } => None,
         }
     }
 
     /// What another branch could propose in place of one of this roster's records.
     pub(crate) fn proposal_for(&self, record: &Record) -> Option<Proposal> {
         if let Some(Amendment::Propose { proposal, .. }) = record.amendment() {
-            return Some(proposal.clone());
+            return Some(match *proposal {
+                // The other branch may have an honest retraction of that message.
+                Proposal::Doubted { topic, message } => Proposal::Retraction { topic, message },
+                _ => proposal.clone(),
+            });
         }
         let request = record.request()?;
         match request.change() {

@@ -11,7 +11,7 @@ use osier_core::{MemberId, NodeId, RecordHash, Timestamp, TopicId};
 
 use super::{Bringer, Dropped, LostCut};
 use crate::{
-    amendment::{Amendment, Revision},
+    amendment::{Amendment, Proposal, Revision},
     change::Change,
     grant::Grant,
     limit::{LISTED_MAX, UNWITNESSED_PROPOSALS_MAX, UNWITNESSED_STRAYS_MAX},
@@ -89,6 +89,17 @@ impl Repair<'_> {
                 let former = former.filter(|node| *node != self.chain.roster.sequencer());
                 self.amend(*time, Amendment::Loss { topics, former });
             }
+            // The retraction that it doubts is on both branches.
+            Body::Amendment {
+                amendment:
+                    doubt @ Amendment::Propose {
+                        dropped,
+                        proposal: Proposal::Doubted { .. },
+                    },
+                ..
+            } if self.chain.has(*dropped) && self.dropped.is_witnessed() => {
+                self.amend(self.sequencer.now, doubt.clone());
+            }
             Body::Amendment {
                 amendment: Amendment::Propose { dropped, .. },
                 ..
@@ -104,7 +115,9 @@ impl Repair<'_> {
     fn carry_request(&mut self, dropped: &Record, time: Timestamp, request: &Request) {
         let carried =
             Record::of_carried(self.sequencer.secret, (self.head(), time), request.clone());
-        if self.may_carry(request)
+        let is_doubted = self.dropped.chain.roster.has_proposal(dropped.hash());
+        if !is_doubted
+            && self.may_carry(request)
             && !self.retracts_after_removal(request, time)
             && self.chain.push(&carried).is_ok()
         {

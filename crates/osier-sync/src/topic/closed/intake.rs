@@ -102,7 +102,10 @@ impl Intake {
                 notes.push(Note::Access(author, access));
             }
         }
-        let retracted = listed.retracted.difference(&self.retracted);
+        let retracted = listed
+            .retracted
+            .difference(&self.retracted)
+            .filter(|message| !log.holds_back_retraction(topic, **message));
         notes.extend(retracted.copied().map(Note::Retracted));
         for message in log.reinstated(topic, me) {
             if self.retracted.contains(&message) {

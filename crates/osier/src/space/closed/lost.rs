@@ -112,7 +112,12 @@ pub(super) fn suspension(roster: &Roster, grant: Grant) -> Option<LostChange> {
         None => id.to_string(),
     };
     let (member, text) = match grant {
-        Grant::Member(member) => (None, format!("a member was removed: {member}")),
+        Grant::Member(member) => (
+            None,
+            format!(
+                "a member was removed, or the invite that it has used since is in doubt: {member}"
+            ),
+        ),
         Grant::Archive(node) => (None, format!("an archive was removed: {node}")),
         Grant::Topic(topic) => (
             None,

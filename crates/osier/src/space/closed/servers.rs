@@ -130,15 +130,25 @@ impl Space {
     /// [suspension](crate::Roster::suspended) is lifted. Otherwise only this node goes on.
     ///
     /// # Errors
-    /// If the space has forked, or the store cannot be written. With a link, also if it is not the owner's, or the server is out of reach.
+    /// If the space has forked, the server has yet to hear of a removed device that may have retracted since, or the store cannot be written.
+    /// With a link, also if it is not the owner's, or the server is out of reach.
     pub async fn accept_losses(&self, recovery: Option<&SpaceLink>) -> Result<()> {
         if self.log()?.fork().is_some() {
             let why = "the space has forked, which no acceptance ends; the owner must name a server again";
             return Err(refused(RosterError::Halted(why.to_owned())));
         }
+        let log = self.log()?;
+        if log
+            .roster()
+            .topics()
+            .keys()
+            .any(|topic| log.holds_back(*topic))
+        {
+            let why = "this node knows of a lost removal, and may have the last copy of what the removed device has retracted since; let it reach the server, with a new link if it was removed itself";
+            return Err(refused(RosterError::Halted(why.to_owned())));
+        }
         if recovery.is_some() {
             let signer = Some(self.signer(recovery)?);
-            let log = self.log()?;
             let mut lost: BTreeSet<RecordHash> = log
                 .lost_removals()
                 .iter()

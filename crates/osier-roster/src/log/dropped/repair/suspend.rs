@@ -6,11 +6,11 @@ use osier_core::{NodeId, TopicId, WriteAccess};
 
 use super::Repair;
 use crate::{
-    amendment::{Amendment, Revision},
+    amendment::{Amendment, Proposal, Revision},
     change::Change,
     grant::Grant,
     log::LostCut,
-    record::Record,
+    record::{Body, Record},
     roster::{LinkKind, Roster},
     sequencer::cuts_of,
 };
@@ -29,6 +29,7 @@ impl Repair<'_> {
                 _ => None,
             })
             .collect();
+        let doubts = self.retractions_by(&grants);
         grants = &grants & &roster.suspendable_grants();
 
         let is_by_live_device = record
@@ -39,6 +40,9 @@ impl Repair<'_> {
         }
         let writers = roster.writers_removed_by(&grants);
         // The suspension ends the halt of the nodes that have kept the text, so these go first.
+        for doubt in doubts {
+            self.amend(self.sequencer.now, doubt);
+        }
         for device in &suspects {
             self.dispute_repeated_cuts(*device);
         }
@@ -95,7 +99,31 @@ impl Repair<'_> {
         (self.read)(topic, device)
     }
 
-    /// A grant, and the ways back in that its holder may have made on this branch.
+    /// What the holders of these grants have retracted as admins on this branch.
+    fn retractions_by(&self, grants: &BTreeSet<Grant>) -> Vec<Amendment> {
+        let mut doubts = Vec::new();
+        for record in &self.chain.records[self.shared..] {
+            if let Body::Change { request, .. } = record.body()
+                && let Change::Retract { topic, message } = *request.change()
+                && self.acts_by(request.signer(), grants)
+                && !self.dropped.chain.requests.contains_key(&request.hash())
+            {
+                doubts.push(Amendment::Propose {
+                    dropped: record.hash(),
+                    proposal: Proposal::Doubted { topic, message },
+                });
+            }
+        }
+        doubts
+    }
+
+    /// Whether a device needs one of these grants to act as an admin.
+    fn acts_by(&self, device: NodeId, grants: &BTreeSet<Grant>) -> bool {
+        let role = self.chain.roster.member_of(device).map(Grant::Admin);
+        grants.contains(&Grant::Device(device)) || role.is_some_and(|role| grants.contains(&role))
+    }
+
+    /// A grant, and the ways back in that its holder may have made on this branch, for itself or for others.
     fn with_offspring(&self, grant: Grant) -> BTreeSet<Grant> {
         let roster = &self.chain.roster;
         let mut grants = BTreeSet::from([grant]);
@@ -117,12 +145,26 @@ impl Repair<'_> {
             else {
                 continue;
             };
+            let is_by_holder =
+                devices.contains(&request.signer()) || self.acts_by(request.signer(), &grants);
             match request.change() {
+                Change::Invite { key, .. } if is_by_holder => _ = links.insert(*key),
+                Change::AddReader { topic, member } if is_by_holder => {
+                    grants.insert(Grant::Reader(*topic, *member));
+                }
+                Change::AddAdmin(member) if is_by_holder => {
+                    grants.insert(Grant::Admin(*member));
+                }
+                Change::SetArchive(server)
+                    if is_by_holder && !self.kept.contains(&Grant::Archive(server.node)) =>
+                {
+                    grants.insert(Grant::Archive(server.node));
+                }
                 Change::OpenDeviceLink(key) if devices.contains(&request.signer()) => {
                     _ = links.insert(*key);
                 }
-                // The removal has closed this invite, because the removed may know it.
-                Change::Join { .. } if request.link().map(Grant::Link) == Some(grant) => {
+                // The removed has made this invite, or may know it.
+                Change::Join { .. } if request.link().is_some_and(|key| links.contains(&key)) => {
                     let member = roster.member_of(request.signer());
                     grants.extend(
                         member

@@ -1,7 +1,7 @@
 //! A stolen device retracts its member's message, and the server is lost with what it knew of that (`CLO-17`).
 
-use osier_core::EntryHash;
-use osier_roster::Change;
+use osier_core::{EntryHash, MemberId};
+use osier_roster::{Change, Grant};
 use osier_sim::{Action, NodeSpec, Person, SEC, World};
 
 use super::{SERVER, WITNESS, bring_back, first_message, roll_back, roster};
@@ -10,16 +10,20 @@ use crate::scenarios::support::{entries, no_violation, running, write};
 const CARRIER: usize = 1;
 const PHONE: usize = 3;
 
-/// The phone has written around its retraction, and is removed. Only the stopped carrier has those three entries, and the
-/// server's copy lacks the removal.
-fn after_a_theft(witness: NodeSpec) -> (World, EntryHash) {
+fn club(witness: NodeSpec) -> World {
     let phone = NodeSpec {
         person: Person::SameAs(SERVER),
         ..NodeSpec::peer()
     };
-    let mut world = running(&[NodeSpec::peer(), witness, phone], |knobs| {
+    running(&[NodeSpec::peer(), witness, phone], |knobs| {
         knobs.closed = 1;
-    });
+    })
+}
+
+/// The phone has written around its retraction, and is removed. Only the stopped carrier has those three entries, and the
+/// server's copy lacks the removal.
+fn after_a_theft(witness: NodeSpec) -> (World, EntryHash) {
+    let mut world = club(witness);
     write(&mut world, SERVER, 1);
     let message = first_message(&world);
     world.act(&Action::BackUp { node: SERVER });
@@ -141,5 +145,47 @@ fn a_dispute_outlives_any_number_of_servers() {
         );
         assert!(world.has_text(CARRIER, world.topic(0), &message));
         assert!(is_shown(&mut world, WITNESS));
+    }
+}
+
+#[test]
+fn what_a_phone_does_as_an_admin_while_its_removal_is_lost_waits_for_the_owner() {
+    for (repeats_removal, is_lost_again) in [(false, false), (true, false), (false, true)] {
+        let mut world = club(NodeSpec::peer());
+        write(&mut world, WITNESS, 1);
+        let (topic, message) = (world.topic(0), first_message(&world));
+        world.act(&Action::BackUp { node: SERVER });
+        world.stop(CARRIER);
+        world.stop(PHONE);
+        remove_phone(&mut world);
+        world.run_for(SEC);
+        lose_the_server(&mut world);
+        bring_back(&mut world, PHONE);
+        let accomplice = MemberId::from_bytes(*world.node_id(CARRIER).as_bytes());
+        world.change_roster(PHONE, Change::AddAdmin(accomplice));
+        world.change_roster(PHONE, Change::Retract { topic, message });
+        if repeats_removal {
+            remove_phone(&mut world);
+        }
+        bring_back(&mut world, WITNESS);
+        if is_lost_again {
+            lose_the_server(&mut world);
+            bring_back(&mut world, WITNESS);
+        } else {
+            assert!(roster(&world, SERVER).is_suspended(Grant::Admin(accomplice)));
+        }
+        assert!(world.has_text(WITNESS, topic, &message));
+        assert!(!is_shown(&mut world, WITNESS));
+
+        let proposed = roster(&world, SERVER)
+            .proposed_retractions()
+            .map(|(record, ..)| record)
+            .collect();
+        world
+            .try_change(SERVER, Change::AcceptLoss(proposed))
+            .unwrap();
+        world.run_for(60 * SEC);
+        assert!(is_shown(&mut world, SERVER));
+        no_violation(&world);
     }
 }
