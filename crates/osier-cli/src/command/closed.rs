@@ -266,7 +266,7 @@ fn outcome(space: &str, change: &Change, devices: &[Hex], roster: &Roster) -> St
         ),
         Action::DismissSetAside => {
             format!(
-                "those messages of {node} stay aside, and what they retract is shown again; you can still take them"
+                "those messages of {node} stay aside, and what they retract is shown again once a node that has the text is online; you can still take them"
             )
         }
         Action::DismissLoss => {

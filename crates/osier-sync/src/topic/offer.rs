@@ -3,7 +3,10 @@
 //!
 //! A light node that acts as a replay node offers an archive its own entries (`LGT-17`).
 
-use osier_core::{Duration, Instant, NodeId, RecordHash, RequestId, Role, StoreId, Writing};
+use osier_core::{
+    Duration, Instant, NodeId, RecordHash, RequestId, Role, StoreId, TopicId, Writing,
+};
+use osier_roster::Roster;
 use osier_session::{ClientEnd, OfferScope, RefuseReason};
 
 use crate::{
@@ -42,8 +45,33 @@ struct Occasion {
     term: Option<RecordHash>,
     /// The collector's store and run. After any start, it may have lost what it had set aside.
     run: Option<(StoreId, u64)>,
-    rejected_retractions: usize,
+    disputes: Disputes,
     changes: u64,
+}
+
+/// Counts the retractions whose targets the sequencer may have erased, and wants again (`CLO-17`). It collects them before a
+/// person decides, because the member with the last copy may leave.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Disputes {
+    named: usize,
+    rejected: usize,
+}
+
+impl Disputes {
+    pub(super) fn of(roster: &Roster, topic: TopicId) -> Self {
+        let of_admins = roster
+            .proposed_retractions()
+            .filter(|(_, of, _)| *of == topic)
+            .count();
+        let of_devices: usize = roster
+            .erasers(topic)
+            .map(|(_, beyond, _)| beyond.erases.len())
+            .sum();
+        Self {
+            named: of_admins + of_devices,
+            rejected: roster.rejected_retractions(topic),
+        }
+    }
 }
 
 impl Offers {
@@ -149,10 +177,11 @@ impl Topic {
             term,
             run: checkpoint.map(|checkpoint| (checkpoint.store, checkpoint.run)),
             changes: self.offers.changes,
-            rejected_retractions: self
+            disputes: self
                 .closed
                 .as_ref()
-                .map_or(0, |closed| closed.rejected_retractions()),
+                .map(|closed| closed.disputes())
+                .unwrap_or_default(),
         }
     }
 

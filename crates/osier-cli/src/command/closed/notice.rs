@@ -87,10 +87,10 @@ pub(super) fn of_roster(space: &str, roster: &Roster) -> Vec<String> {
         return notices;
     }
     if !roster.lost.is_empty() && roster.halt.is_none() {
-        notices.push(format!("`osier space members {space}` lists changes that were lost with a server. Make those again that should stand; then `osier space accept-losses {space}` ends the list, on the owner with --recovery-link."));
+        notices.push(format!("`osier space members {space}` lists changes that were lost with a server. Make those again that should stand; then `osier space accept-losses {space}` ends the list. With --recovery-link, the owner ends it for all, which also lifts every suspension."));
     }
     for removal in &roster.suspended {
-        notices.push(format!("Suspended, because on a lost server {}. Remove what should stay away (a device: its member runs `osier space keep-devices {space}`); the owner lifts all suspensions with `osier space accept-losses {space} --recovery-link LINK`.", removal.text));
+        notices.push(format!("Suspended, because of a removal that was lost with a server: {}. Remove what should stay away (a device: its member runs `osier space keep-devices {space}`); the owner lifts all suspensions with `osier space accept-losses {space} --recovery-link LINK`.", removal.text));
     }
     for listed in roster.set_aside.iter().filter(|listed| !listed.dismissed) {
         let topic_name = roster

@@ -15,7 +15,7 @@ use crate::{
     output::{AdmitSession, Output},
     routes::Side,
     space::CAN_SEQUENCE,
-    topic::{Topic, ingest::Origin},
+    topic::{Topic, ingest::Origin, offer::Disputes},
 };
 
 #[derive(Debug, Default)]
@@ -78,7 +78,7 @@ impl Closed {
             || log.halt() == Some(Halt::LostRemoval)
         {
             return None;
-        } else if self.rejected_retractions() > 0 {
+        } else if self.disputes() != Disputes::default() {
             OfferScope::Text
         } else {
             OfferScope::SetAside
@@ -86,8 +86,8 @@ impl Closed {
         Some((sequencer, scope, Some(log.latest_term().hash())))
     }
 
-    pub(in crate::topic) const fn rejected_retractions(&self) -> usize {
-        self.intake.rejected_retractions()
+    pub(in crate::topic) const fn disputes(&self) -> Disputes {
+        self.intake.disputes()
     }
 
     pub(in crate::topic) fn sequencer_addresses(&self) -> Vec<String> {

@@ -21,7 +21,7 @@ use crate::{
     input::BatchId,
     limit::{DISK_SLOW, TURNED_AWAY_MAX},
     schedule::TopicTimer,
-    topic::{Topic, ingest::Origin},
+    topic::{Topic, ingest::Origin, offer::Disputes},
 };
 
 #[derive(Debug)]
@@ -36,7 +36,7 @@ pub(super) struct Intake {
     /// The devices of each [`Note::Dismissed`] since the start, unless their access has changed again.
     dismissed: BTreeSet<NodeId>,
     /// Of the applied roster. Every event asks for it.
-    rejected_retractions: usize,
+    disputes: Disputes,
     freeze: Freeze,
     /// The last commit with entries that was in flight when the freeze began.
     before_freeze: Option<BatchId>,
@@ -60,7 +60,7 @@ impl Intake {
             access: access.map(|(node, access)| (node, Some(access))).collect(),
             retracted: std::mem::take(&mut stored.retracted),
             dismissed: BTreeSet::new(),
-            rejected_retractions: 0,
+            disputes: Disputes::default(),
             freeze: Freeze::default(),
             before_freeze: None,
             turned_away: BTreeSet::new(),
@@ -81,8 +81,8 @@ impl Intake {
         self.has_failed
     }
 
-    pub(super) const fn rejected_retractions(&self) -> usize {
-        self.rejected_retractions
+    pub(super) const fn disputes(&self) -> Disputes {
+        self.disputes
     }
 
     fn is_frozen(&self, author: NodeId) -> bool {
@@ -251,7 +251,7 @@ impl Topic {
         if closed.intake.due_notes(cx.topic, log, cx.me).is_empty() {
             let before = closed.intake.applied.replace(Arc::clone(log));
             closed.intake.has_failed = false;
-            closed.intake.rejected_retractions = log.roster().rejected_retractions(cx.topic);
+            closed.intake.disputes = Disputes::of(log.roster(), cx.topic);
             // An admin may have taken entries that this node lacks, whose span must shrink.
             let erasers = |log: &Log| log.roster().erasers(cx.topic).count();
             if before.is_some_and(|before| erasers(&before) > erasers(log)) {

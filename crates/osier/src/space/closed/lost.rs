@@ -115,10 +115,13 @@ pub(super) fn suspension(roster: &Roster, grant: Grant) -> Option<LostChange> {
         Grant::Member(member) => (
             None,
             format!(
-                "a member was removed, or the invite that it has used since is in doubt: {member}"
+                "a member was removed, or has joined since by an invite that the removed has made or knew: {member}"
             ),
         ),
-        Grant::Archive(node) => (None, format!("an archive was removed: {node}")),
+        Grant::Archive(node) => (
+            None,
+            format!("an archive was removed, or a removed device has added it since: {node}"),
+        ),
         Grant::Topic(topic) => (
             None,
             format!(
@@ -139,9 +142,17 @@ pub(super) fn suspension(roster: &Roster, grant: Grant) -> Option<LostChange> {
         ),
         Grant::Reader(topic, member) => (
             Some(member),
-            format!("topic {} lost the reader {member}", named(topic)),
+            format!(
+                "topic {} lost the reader {member}, or a removed admin has added it since",
+                named(topic)
+            ),
         ),
-        Grant::Admin(member) => (Some(member), format!("an admin became a member: {member}")),
+        Grant::Admin(member) => (
+            Some(member),
+            format!(
+                "an admin became a member, or a removed device has appointed it since: {member}"
+            ),
+        ),
     };
     let is_implied = member.is_some_and(|member| roster.is_suspended(Grant::Member(member)));
     (!is_implied).then_some(LostChange {

@@ -160,7 +160,7 @@ fn the_last_copy_of_a_wrongly_retracted_text_returns_from_its_author() {
         let (topic, message) = (world.topic(0), first_message(&world));
         retract_after_removal(&mut world, message, &[SERVER, AUTHOR]);
         bring_back(&mut world, WITNESS);
-        assert!(!world.has_text(SPARE, topic, &message));
+        assert!(world.has_text(SPARE, topic, &message));
 
         reject_proposals(&mut world);
         assert_eq!(

@@ -95,7 +95,10 @@ fn a_retraction_that_overtakes_the_lost_removal_of_its_device_is_disputed() {
             }
 
             bring_back(&mut world, WITNESS);
-            assert!(world.has_text(WITNESS, topic, &message));
+            assert_eq!(
+                [WITNESS, SERVER].map(|node| world.has_text(node, topic, &message)),
+                [true; 2]
+            );
             assert!(!is_shown(&mut world, WITNESS));
             assert_eq!(
                 entries(&world, SERVER),
@@ -171,10 +174,16 @@ fn what_a_phone_does_as_an_admin_while_its_removal_is_lost_waits_for_the_owner()
         if is_lost_again {
             lose_the_server(&mut world);
             bring_back(&mut world, WITNESS);
+            // The server notices its rollback only now, and asks for the absent member.
+            world.follow_next_step(&[SERVER], 0);
+            world.run_for(30 * SEC);
         } else {
             assert!(roster(&world, SERVER).is_suspended(Grant::Admin(accomplice)));
         }
-        assert!(world.has_text(WITNESS, topic, &message));
+        assert_eq!(
+            [WITNESS, SERVER].map(|node| world.has_text(node, topic, &message)),
+            [true; 2]
+        );
         assert!(!is_shown(&mut world, WITNESS));
 
         let proposed = roster(&world, SERVER)
