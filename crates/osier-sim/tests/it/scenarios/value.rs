@@ -544,3 +544,22 @@ fn an_update_in_doubt_does_not_account_for_an_archive_that_is_away() {
     }
     newest(&mut world, timeline, 5 * SEC);
 }
+
+/// `RET-5`: gossip brings the value, all states agree, and only a session would bring the record.
+#[test]
+fn a_replay_node_erases_a_late_value_of_a_message_whose_retraction_it_has_pruned() {
+    let (peer, replay) = (1, 2);
+    let specs = vec![NodeSpec::archive(), NodeSpec::peer(), NodeSpec::replay(5)];
+    let mut world = with_values(specs, None);
+    let mut writer = author(&world, 0);
+    let message = writer.next(b"Monday");
+    let mut entries = vec![message.clone(), writer.retract(message.hash())];
+    entries.extend((0..100).map(|_| writer.next(b"text")));
+    world.preload(ARCHIVE, entries);
+    start_all(&mut world);
+    world.run_for(100 * SEC);
+    world.set_value((peer, 0), Some(Mark::of(&message)), "note", Some("Monday?"));
+    world.run_for(90 * SEC);
+    assert_eq!(world.unerased(&[ARCHIVE, peer, replay], 0), None);
+    no_violation(&world);
+}

@@ -348,9 +348,13 @@ impl Topic {
             return;
         }
         let is_recent = |at: Instant| at >= changed && cx.now.since(at) < interval;
+        // No state hash shows a retraction below the floor, which a new entry may fall under (`RET-5`).
+        let has_pruned = !self.is_whole() && !self.is_light();
         let uncertain = self.peers.iter().filter(|(node, peer)| {
+            let may_lack_retraction = has_pruned && peer.comparison.asked < changed;
             let is_certain = peer.comparison.agreed.is_some_and(is_recent)
                 && cx.now.since(peer.comparison.asked) < limit::PERIODIC_FORCED
+                && !may_lack_retraction
                 && !self.is_unreplicated();
             let has_drained = peer.is_reached() && peer.proof().is_some();
             !is_certain && has_drained && peer.may_ask(cx.now) && self.trusts(**node)
