@@ -71,11 +71,13 @@ impl Topic {
         let me = self.inner.id();
         let read = self.read(move |view| {
             let entries = last_copies(view, me, &archived, keeps_log).map_err(Error::read)?;
-            let erased = erased_by(&entries, view, me)?;
+            let erased = erased_by(&entries, view, me);
             Ok((entries, erased))
         });
-        // A topic that cannot be read must still be removable.
+        let (store, ticket) = (self.inner.store()?, Ticket::clone(&self.ticket));
         let Ok((entries, erased)) = read.await else {
+            // Any entry may be a last copy. But a topic that cannot be read at all must still be removable.
+            _ = blocking(move || Ok(store.keep_log(&ticket)?)).await;
             return Ok(());
         };
         let is_upgraded = self
@@ -88,7 +90,6 @@ impl Topic {
             .closed_space()
             .filter(|_| is_upgraded)
             .map(|space| (space, erased));
-        let (store, ticket) = (self.inner.store()?, Ticket::clone(&self.ticket));
         blocking(move || {
             if keeps_log {
                 store.keep_log(&ticket)?;
@@ -131,16 +132,19 @@ impl Space {
 }
 
 /// What this node's retractions among these entries would erase of other devices.
-fn erased_by(entries: &[WireEntry], view: &dyn View, me: NodeId) -> Result<Vec<EntryHash>> {
-    let mut targets = Vec::new();
-    for entry in entries {
-        targets.extend(Retraction::of(&*stored(entry.clone())?).map(|record| record.target()));
-    }
-    if !targets.is_empty() {
-        let foreign = retracted_beyond_cut(view, me).map_err(Error::read)?;
+fn erased_by(entries: &[WireEntry], view: &dyn View, me: NodeId) -> Vec<EntryHash> {
+    let mut targets: Vec<EntryHash> = entries
+        .iter()
+        .filter_map(|entry| stored(entry.clone()).ok())
+        .filter_map(|entry| Some(Retraction::of(&entry)?.target()))
+        .collect();
+    // If the targets cannot be read, any of them may be another device's.
+    if !targets.is_empty()
+        && let Ok(foreign) = retracted_beyond_cut(view, me)
+    {
         targets.retain(|target| foreign.contains(target));
     }
-    Ok(targets)
+    targets
 }
 
 fn last_copies(
