@@ -89,7 +89,14 @@ impl Retractions {
         let listed = log
             .as_ref()
             .and_then(|log| log.roster().topics().get(&self.topic));
-        for message in listed.into_iter().flat_map(|topic| &topic.retracted) {
+        let Some(topic) = listed else {
+            return;
+        };
+        // One that a dispute has taken back is reported again if an admin repeats it (`CLO-17`).
+        self.known
+            .retain(|message| topic.retracted.contains(message));
+        self.due.retain(|message| topic.retracted.contains(message));
+        for message in &topic.retracted {
             if self.known.insert(*message) {
                 self.due.push(*message);
             }
