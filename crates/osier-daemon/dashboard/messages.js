@@ -112,20 +112,33 @@ function lose(problem) {
 
 /** @param {TimelineUpdate} update */
 function apply(update) {
+  keepPlace(update.put);
   // A new connection sends the whole window, without what has left it meanwhile.
   if (!view.update) view.messages.clear();
   view.update = update;
   for (const hash of update.drop) view.messages.delete(hash);
   for (const message of update.put) view.messages.set(message.hash, message);
   for (const message of update.live) {
-    const growth = Math.min(message.items.length, view.slack);
-    view.limit += growth;
-    view.slack -= growth;
     const sender = short(message.member ?? message.author);
     if (message.author !== node.me.node) announce(`New message from ${sender}`);
   }
   onChange();
   drawSoon();
+}
+
+/**
+ * Adds rows for what arrives above the oldest message, live or not.
+ * @param {TimelineMessage[]} put
+ */
+function keepPlace(put) {
+  if (view.slack === 0) return;
+  const [oldest] = [...view.messages.values()].map(({ mark }) => mark).sort();
+  for (const message of put) {
+    if (oldest === undefined || message.mark < oldest || view.messages.has(message.hash)) continue;
+    const growth = Math.min(message.items.length, view.slack);
+    view.limit += growth;
+    view.slack -= growth;
+  }
 }
 
 function drawSoon() {
