@@ -46,7 +46,7 @@ pub enum Proposal {
     /// It is listed for the admins, and erases nothing.
     Retraction { topic: TopicId, message: EntryHash },
     /// The same for a retraction of this branch, whose signer a dropped record had removed. It stops counting.
-    Doubted { topic: TopicId, message: EntryHash },
+    Disputed { topic: TopicId, message: EntryHash },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -96,7 +96,7 @@ impl Roster {
             Proposal::Retraction { topic, message } => {
                 require_effect(self.lacks_retraction(*topic, *message))?;
             }
-            Proposal::Doubted { topic, message } => {
+            Proposal::Disputed { topic, message } => {
                 let listed = self
                     .topics
                     .get_mut(topic)
@@ -120,7 +120,7 @@ impl Roster {
         &self,
     ) -> impl Iterator<Item = (RecordHash, TopicId, EntryHash)> {
         self.proposals.iter().filter_map(|(dropped, proposal)| {
-            let (Proposal::Retraction { topic, message } | Proposal::Doubted { topic, message }) =
+            let (Proposal::Retraction { topic, message } | Proposal::Disputed { topic, message }) =
                 *proposal
             else {
                 return None;
@@ -148,7 +148,7 @@ impl Roster {
     pub fn topic_created_by(&self, record: &Record) -> Option<TopicId> {
         match self.proposal_for(record)? {
             Proposal::Topic { maker, topic } => Some(topic.id(self.space, maker)),
-            Proposal::Retraction { .. } | Proposal::Doubted { .. } => None,
+            Proposal::Retraction { .. } | Proposal::Disputed { .. } => None,
         }
     }
 
@@ -157,7 +157,7 @@ impl Roster {
         if let Some(Amendment::Propose { proposal, .. }) = record.amendment() {
             return Some(match *proposal {
                 // The other branch may have an honest retraction of that message.
-                Proposal::Doubted { topic, message } => Proposal::Retraction { topic, message },
+                Proposal::Disputed { topic, message } => Proposal::Retraction { topic, message },
                 _ => proposal.clone(),
             });
         }

@@ -94,7 +94,7 @@ impl Repair<'_> {
                 amendment:
                     doubt @ Amendment::Propose {
                         dropped,
-                        proposal: Proposal::Doubted { .. },
+                        proposal: Proposal::Disputed { .. },
                     },
                 ..
             } if self.chain.has(*dropped) && self.dropped.is_witnessed() => {

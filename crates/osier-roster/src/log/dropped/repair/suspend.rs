@@ -110,7 +110,7 @@ impl Repair<'_> {
             {
                 doubts.push(Amendment::Propose {
                     dropped: record.hash(),
-                    proposal: Proposal::Doubted { topic, message },
+                    proposal: Proposal::Disputed { topic, message },
                 });
             }
         }
