@@ -1,5 +1,8 @@
 //! The forms in which clients let users copy an event or a key: NIP-19, NIP-21, web links and raw JSON.
 
+use percent_encoding::percent_decode_str;
+use serde_json::Value;
+
 use super::{ActionInvalid, Category, Subject, subject::tlv_field};
 use crate::{Address, PublicKey, UnverifiedEvent};
 
@@ -21,6 +24,14 @@ impl Pasted {
             Category::Event if text.starts_with('{') => Some(Self::Subject(Subject::Event(
                 UnverifiedEvent::parse(text).ok()?.claimed_id(),
             ))),
+            // A whole message, from a browser's tools or a log.
+            Category::Event if text.starts_with('[') && text.contains("\"EVENT\"") => {
+                let message: Vec<Value> = serde_json::from_str(text).ok()?;
+                Self::find(
+                    category,
+                    &message.last().filter(|last| last.is_object())?.to_string(),
+                )
+            }
             Category::Event => Address::from_text(text)
                 .map(Self::Version)
                 .or_else(|| Self::in_link(category, text)),
@@ -31,6 +42,7 @@ impl Pasted {
 
     /// A removal cannot be undone, so a text that names two is refused.
     fn in_link(category: Category, text: &str) -> Option<Self> {
+        let text = percent_decode_str(text).decode_utf8_lossy();
         let words = text.split(|letter: char| !letter.is_ascii_alphanumeric());
         let mut found = words.filter_map(|word| match Subject::parse(category, word) {
             Ok(subject) => Some(Self::Subject(subject)),
@@ -70,7 +82,13 @@ mod tests {
         let note = encode("note", event.id().as_bytes());
         let npub = encode("npub", event.pubkey().as_bytes());
         let link = format!("https://client.example/{npub}/{note}?from=feed");
-        for text in [&link, &format!("web+nostr:{note}"), event.json()] {
+        for text in [
+            &link,
+            &format!("web+nostr:{note}"),
+            event.json(),
+            &format!("https://client.example/?q=nostr%3A{note}"),
+            &format!(r#"["EVENT","feed",{}]"#, event.json()),
+        ] {
             assert_eq!(
                 Pasted::parse(Category::Event, text),
                 Ok(Pasted::Subject(Subject::Event(event.id())))
