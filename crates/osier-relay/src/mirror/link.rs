@@ -195,7 +195,11 @@ impl RelayLink {
                 }
                 Message::Binary(_) => return Err(self.bad_answer(action, "a binary frame")),
                 Message::Close(frame) => {
-                    let cause = frame.map_or_else(String::new, |frame| frame.to_string());
+                    let cause = match frame {
+                        None => "no reason given".to_owned(),
+                        Some(frame) if frame.reason.is_empty() => format!("code {}", frame.code),
+                        Some(frame) => frame.to_string(),
+                    };
                     return Err(self.lost(action, &cause));
                 }
                 _ => {}
