@@ -57,10 +57,8 @@ pub struct Connection {
     // The same for `NEG-OPEN`, also where the gate refuses it.
     held_sessions: BTreeMap<SubscriptionId, (Filter, Vec<u8>)>,
     last_generation: Generation,
-    // Open `REQ`s, by generation and by the client's id.
-    // Boxed, because a map with one element has room for eleven.
-    subscriptions: BTreeMap<Generation, Box<Subscription>>,
-    by_id: BTreeMap<SubscriptionId, Generation>,
+    // Open `REQ`s, by rising generation. Most connections have few, and the smallest B-tree has room for eleven.
+    subscriptions: Vec<Subscription>,
     // Gated `REQ`s that wait for `AUTH`. `None` once the grace period is over.
     deferred: Option<BTreeMap<SubscriptionId, Deferred>>,
     counts: BTreeMap<Generation, PendingCount>,
@@ -105,8 +103,7 @@ impl Connection {
             is_challenged: false,
             held_sessions: BTreeMap::new(),
             last_generation: Generation(0),
-            subscriptions: BTreeMap::new(),
-            by_id: BTreeMap::new(),
+            subscriptions: Vec::with_capacity(1),
             deferred: Some(BTreeMap::new()),
             counts: BTreeMap::new(),
             sessions: BTreeMap::new(),
@@ -318,7 +315,7 @@ impl Connection {
             .map(|(_, request)| request.weight);
         let subscriptions = self
             .subscriptions
-            .values()
+            .iter()
             .map(|subscription| subscription.weight);
         let counts = self.counts.values().map(|count| count.weight);
         let sessions = self.sessions.values().map(|session| session.weight);
@@ -354,11 +351,11 @@ impl Connection {
 
     fn stop_all(&mut self, out: &mut Vec<Output>) {
         let open = take(&mut self.subscriptions)
-            .into_keys()
+            .into_iter()
+            .map(|subscription| subscription.generation)
             .chain(take(&mut self.counts).into_keys())
             .chain(take(&mut self.sessions).into_keys());
         out.extend(open.map(|generation| Output::Stop { generation }));
-        self.by_id.clear();
         self.held.clear();
         self.held_sessions.clear();
         self.deferred = None;

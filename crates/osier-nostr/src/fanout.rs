@@ -69,7 +69,7 @@ impl<K> Default for Fanout<K> {
             authors: BTreeMap::new(),
             tags: BTreeMap::new(),
             kinds: BTreeMap::new(),
-            unindexed: Slot::new(),
+            unindexed: Slot::Empty,
         }
     }
 }
@@ -182,7 +182,7 @@ impl<K: Ord + Copy> Fanout<K> {
             }
             Dimension::Unindexed => {
                 if update.is_removal {
-                    self.unindexed.remove(&update.filter_key);
+                    self.unindexed.remove(update.filter_key);
                 } else {
                     self.unindexed.insert(update.filter_key);
                 }
@@ -231,8 +231,10 @@ impl<K: Ord + Copy> Fanout<K> {
         let of_tag = |(letter, value): &(Letter, &str)| self.tags.get(letter)?.get(*value);
         let of_tags = values.iter().filter_map(of_tag);
         let slots = [of_id, of_author, of_kind, Some(&self.unindexed)];
-        let all = slots.into_iter().flatten().chain(of_tags);
-        let mut filter_keys: Vec<FilterKey> = all.flatten().copied().collect();
+        let mut filter_keys = Vec::new();
+        for slot in slots.into_iter().flatten().chain(of_tags) {
+            slot.add_to(&mut filter_keys);
+        }
         filter_keys.sort_unstable();
         filter_keys.dedup();
         filter_keys

@@ -85,7 +85,11 @@ impl Connection {
                 self.counted(generation, Err(reason.clone()), out);
             }
             let deferred = self.deferred.iter().flatten().map(|(id, _)| id);
-            let requests = self.by_id.keys().chain(deferred).cloned();
+            let subscriptions = self
+                .subscriptions
+                .iter()
+                .map(|subscription| &subscription.id);
+            let requests = subscriptions.chain(deferred).cloned();
             let sessions = self.sessions.values().map(|session| session.id.clone());
             let open = requests
                 .map(Target::Request)

@@ -23,7 +23,8 @@ use crate::{
 
 #[derive(Debug)]
 pub(super) struct Subscription {
-    id: SubscriptionId,
+    pub(super) generation: Generation,
+    pub(super) id: SubscriptionId,
     // `["EVENT","id",`
     head: Arc<str>,
     pub(super) weight: usize,
@@ -37,7 +38,7 @@ pub(super) struct Subscription {
 
 #[derive(Debug)]
 enum SubscriptionState {
-    Scanning(Scanning),
+    Scanning(Box<Scanning>),
     /// `EOSE` has been sent, for a snapshot that ends with this commit.
     Live {
         after: Commit,
@@ -144,23 +145,22 @@ impl Connection {
             .map(|filter| self.page(filter))
             .collect();
         let subscription = Subscription {
-            id: id.clone(),
+            generation,
             head: format!("[\"EVENT\",{},", id.to_json()).into(),
+            id,
             weight,
             mixed: (unread && !pages.is_empty()).then_some(filters),
             of_groups: (self.settings.groups && live.iter().all(groups::names_groups))
                 .then(|| Arc::clone(&live)),
-            state: SubscriptionState::Scanning(Scanning {
+            state: SubscriptionState::Scanning(Box::new(Scanning {
                 started_at: now.instant,
                 buffered: Vec::new(),
                 buffered_bytes: 0,
                 unread,
                 withheld,
-            }),
+            })),
         };
-        self.subscriptions
-            .insert(generation, Box::new(subscription));
-        self.by_id.insert(id, generation);
+        self.subscriptions.push(subscription);
         // Subscribing comes before the snapshot, so no event falls between the two. One that is in
         // both is recognised by its commit, in `live`.
         out.push(Output::Subscribe {
@@ -213,15 +213,15 @@ impl Connection {
         if let Some(deferred) = &mut self.deferred {
             deferred.remove(id);
         }
-        if let Some(generation) = self.by_id.remove(id) {
-            self.subscriptions.remove(&generation);
+        if let Some(at) = self.subscriptions.iter().position(|open| open.id == *id) {
+            let generation = self.subscriptions.remove(at).generation;
             out.push(Output::Stop { generation });
         }
     }
 
     /// Sends a stored event. Visibility is checked again as a last defence against leaks.
     pub(super) fn stored(&mut self, generation: Generation, event: &Event, out: &mut Vec<Output>) {
-        let Some(subscription) = self.subscriptions.get_mut(&generation) else {
+        let Some(subscription) = find(&mut self.subscriptions, generation) else {
             return;
         };
         if let SubscriptionState::Scanning(scan) = &mut subscription.state
@@ -250,7 +250,7 @@ impl Connection {
             } => (drained, more, synced, gaps, commit),
             ScanEnd::Failed(reason) => return self.end(generation, reason, out),
         };
-        let Some(subscription) = self.subscriptions.get_mut(&generation) else {
+        let Some(subscription) = find(&mut self.subscriptions, generation) else {
             return;
         };
         let SubscriptionState::Scanning(scan) = &mut subscription.state else {
@@ -287,7 +287,7 @@ impl Connection {
         commit: Option<Commit>,
         out: &mut Vec<Output>,
     ) {
-        let Some(subscription) = self.subscriptions.get_mut(&generation) else {
+        let Some(subscription) = find(&mut self.subscriptions, generation) else {
             return;
         };
         // Checked at the time of sending: the event may have expired in a queue, and the client may
@@ -324,10 +324,14 @@ impl Connection {
     /// Ends the subscriptions that would now be refused, such as a removed member's (`GRP-209`).
     pub(super) fn close_forbidden(&mut self, out: &mut Vec<Output>) {
         let mut forbidden = Vec::new();
-        for (generation, subscription) in &self.subscriptions {
+        for subscription in &self.subscriptions {
             let filters = subscription.of_groups.iter().flat_map(|all| all.iter());
             let access = Access::of_any(filters.map(|filter| self.viewer.access(filter)));
-            forbidden.extend(access.refusal().map(|reason| (*generation, reason)));
+            forbidden.extend(
+                access
+                    .refusal()
+                    .map(|reason| (subscription.generation, reason)),
+            );
         }
         for (generation, reason) in forbidden {
             self.end(generation, reason, out);
@@ -344,8 +348,11 @@ impl Connection {
         let old = self
             .subscriptions
             .iter()
-            .filter(|(_, subscription)| is_old(subscription));
-        for generation in old.map(|(generation, _)| *generation).collect::<Vec<_>>() {
+            .filter(|subscription| is_old(subscription));
+        for generation in old
+            .map(|subscription| subscription.generation)
+            .collect::<Vec<_>>()
+        {
             let sentence = "the stored events were not read in time; ask for fewer at once";
             self.end(generation, Reason::new(Prefix::Error, sentence), out);
         }
@@ -353,10 +360,18 @@ impl Connection {
 
     /// Ends a subscription with `CLOSED`.
     fn end(&mut self, generation: Generation, reason: Reason, out: &mut Vec<Output>) {
-        if let Some(subscription) = self.subscriptions.get(&generation) {
-            self.refuse(Target::Request(subscription.id.clone()).refuse(reason), out);
+        if let Some(subscription) = find(&mut self.subscriptions, generation) {
+            let request = Target::Request(subscription.id.clone());
+            self.refuse(request.refuse(reason), out);
         }
     }
+}
+
+fn find(subscriptions: &mut [Subscription], generation: Generation) -> Option<&mut Subscription> {
+    let at = subscriptions
+        .binary_search_by_key(&generation, |subscription| subscription.generation)
+        .ok()?;
+    subscriptions.get_mut(at)
 }
 
 /// Whether the filter asks for stored events (`NOS-203`).

@@ -10,8 +10,52 @@ use crate::{
 /// Identifies a registered filter.
 pub(super) type FilterKey = u64;
 
-/// The filters registered under one value.
-pub(super) type Slot = BTreeSet<FilterKey>;
+/// The filters registered under one value. Most values have one filter, which then needs no allocation.
+#[derive(Debug, Clone, Default)]
+pub(super) enum Slot {
+    #[default]
+    Empty,
+    One(FilterKey),
+    Many(BTreeSet<FilterKey>),
+}
+
+impl Slot {
+    pub(super) fn insert(&mut self, key: FilterKey) {
+        match self {
+            Self::Empty => *self = Self::One(key),
+            Self::One(first) => *self = Self::Many([*first, key].into()),
+            Self::Many(keys) => _ = keys.insert(key),
+        }
+    }
+
+    pub(super) fn remove(&mut self, key: FilterKey) {
+        match self {
+            Self::One(only) if *only == key => *self = Self::Empty,
+            Self::Empty | Self::One(_) => {}
+            Self::Many(keys) => _ = keys.remove(&key),
+        }
+    }
+
+    fn len(&self) -> usize {
+        match self {
+            Self::Empty => 0,
+            Self::One(_) => 1,
+            Self::Many(keys) => keys.len(),
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    pub(super) fn add_to(&self, list: &mut Vec<FilterKey>) {
+        match self {
+            Self::Empty => {}
+            Self::One(key) => list.push(*key),
+            Self::Many(keys) => list.extend(keys),
+        }
+    }
+}
 
 /// The number of values sampled from a long list.
 const SAMPLE: usize = 64;

@@ -37,7 +37,7 @@ impl FanoutUpdate {
                     .or_default()
                     .insert(self.filter_key);
             } else if let Some(slot) = slots.get_mut(value) {
-                slot.remove(&self.filter_key);
+                slot.remove(self.filter_key);
                 if slot.is_empty() {
                     slots.remove(value);
                 }

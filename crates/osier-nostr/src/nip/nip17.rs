@@ -30,7 +30,7 @@ use crate::{
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Gate {
     /// Shown only to their signer and recipients.
-    kinds: BTreeSet<EventKind>,
+    kinds: Arc<BTreeSet<EventKind>>,
     groups: Option<Groups>,
     withholding: Withholding,
 }
@@ -73,7 +73,7 @@ impl Gate {
 
     pub fn of(kinds: BTreeSet<EventKind>) -> Self {
         Self {
-            kinds,
+            kinds: Arc::new(kinds),
             groups: None,
             withholding: Withholding::default(),
         }

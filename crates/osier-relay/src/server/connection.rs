@@ -5,7 +5,7 @@
 mod subscribe;
 
 use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
+    collections::{BTreeMap, VecDeque},
     future::poll_fn,
     net::IpAddr,
     ops::{Bound, ControlFlow},
@@ -54,7 +54,7 @@ pub(crate) struct Connection {
     /// Requests with reads in progress. Dropping the guard cancels them (`NOS-47`).
     guards: BTreeMap<Generation, RequestGuard>,
     /// Subscriptions registered for live events.
-    live: BTreeSet<Generation>,
+    live: Vec<Generation>,
     shortfalls: BTreeMap<Generation, Shortfall>,
     plugin: Option<PluginQueue>,
     outputs: VecDeque<Output>,
@@ -102,7 +102,7 @@ impl Connection {
             resumed: Generation(0),
             sessions: BTreeMap::new(),
             guards: BTreeMap::new(),
-            live: BTreeSet::new(),
+            live: Vec::new(),
             shortfalls: BTreeMap::new(),
             plugin: None,
             outputs: out.into(),
@@ -520,7 +520,8 @@ impl Connection {
 
     fn stop(&mut self, generation: Generation) {
         // Counts and negentropy sessions are not in the hub.
-        if self.live.remove(&generation) {
+        if let Some(at) = self.live.iter().position(|live| *live == generation) {
+            self.live.remove(at);
             self.relay.hub.unsubscribe(self.machine.key(generation));
         }
         self.finish_request(generation);

@@ -42,7 +42,7 @@ impl Shortfall {
 
 impl Connection {
     pub(super) fn subscribe(&mut self, generation: Generation, filters: &[Filter]) {
-        self.live.insert(generation);
+        self.live.push(generation);
         let key = self.machine.key(generation);
         let sent = if self.machine.settings().has_members() && nip43::asks_for_invite(filters) {
             self.send_invite(generation)
