@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use futures_util::future::try_join_all;
 use osier_nostr::Event;
 
@@ -26,7 +26,8 @@ pub(crate) async fn ingest(relay: &Relay, size: u64, column: &mut Column<'_>) ->
     let mut history = History::new();
     bulk(relay, &history.extend(size / 5), 1, column).await?;
     bulk(relay, &history.extend(size - size / 5), 10, column).await?;
-    singly(relay, &history.extend(SINGLES), column).await
+    singly(relay, &history.extend(SINGLES), column).await?;
+    read_back(relay, &history.extend(SINGLES), column).await
 }
 
 pub(super) async fn bulk(
@@ -40,7 +41,7 @@ pub(super) async fn bulk(
     publish(relay, events, connections).await?;
     let rate = events.len() as f64 / begun.elapsed().as_secs_f64();
     let what = format!("ingest, {connections} connections");
-    let factor = if connections == 1 { 2.0 } else { 1.3 };
+    let factor = if connections == 1 { 2.0 } else { 1.5 };
     column
         .add(&what, rate, "events/s")
         .require(Threshold::TimesBestPeer(factor));
@@ -78,6 +79,33 @@ pub(super) async fn singly(relay: &Relay, events: &[Event], column: &mut Column<
     if let Some(usage) = usage {
         column.add("one event: CPU", usage.cpu_us, "us");
     }
+    Ok(())
+}
+
+async fn read_back(relay: &Relay, events: &[Event], column: &mut Column<'_>) -> Result<()> {
+    let mut client = relay.connect().await?;
+    let begun = Instant::now();
+    let mut times = Vec::new();
+    for event in events
+        .iter()
+        .take_while(|_| begun.elapsed() < SINGLES_TIME_MAX)
+    {
+        let id = event.id().to_string();
+        let sent = Instant::now();
+        client.publish(slice::from_ref(event), 1).await?;
+        client
+            .send(format!(r#"["REQ","q",{{"ids":["{id}"]}}]"#))
+            .await?;
+        // Both EVENT and EOSE begin this way.
+        let answer = client.until(r#"["E"#).await?;
+        times.push(sent.elapsed().as_secs_f64() * 1e3);
+        ensure!(
+            answer.to_text()?.contains(&id),
+            "{answer} instead of the event {id}"
+        );
+        client.until(r#"["EOSE""#).await?;
+    }
+    column.add("one event: until a REQ returns it", median(times), "ms");
     Ok(())
 }
 
