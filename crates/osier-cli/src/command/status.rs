@@ -244,6 +244,7 @@ fn caveats(topic: &Topic) -> impl Iterator<Item = (&'static str, String)> {
         0 => forks,
         more => format!("{forks} and {more} more"),
     });
+    let forks = forks.map(|forks| format!("{forks}; an author has used a number twice, as after losing its data, and both entries are kept"));
     // A history can be complete as of a bucket's last upload, and still wait for a step.
     let has_step = topic.why.is_none() && topic.status.completion.next_step.is_some();
     let next = has_step.then(|| one_line(&topic.status.text));
