@@ -15,7 +15,8 @@ pub struct Leftovers {
 pub struct Leftover {
     /// The topic, or the closed space.
     pub id: Hex,
-    /// This node's pending and undelivered entries, and those of others that it had set aside. An owner or an archive keeps all.
+    /// This node's pending and undelivered entries, and those of others that it had set aside. An owner or an archive keeps all,
+    /// and so does a node whose archives may lack some.
     pub entries: u64,
     /// To join again, if it has kept all of a topic outside a closed space.
     #[schema(required = true)]
@@ -23,6 +24,8 @@ pub struct Leftover {
     /// The space's recovery link, unless that had been erased.
     #[schema(required = true)]
     pub recovery_link: Option<String>,
+    /// Whether it has a closed space's roster, of which the server may lack some.
+    pub has_roster: bool,
 }
 
 impl Leftovers {
@@ -30,6 +33,7 @@ impl Leftovers {
         let show = |leftover: osier::Leftover| Leftover {
             id: hex(leftover.id),
             entries: leftover.entries,
+            has_roster: leftover.has_roster,
             ticket: leftover.ticket.map(|ticket| ticket.to_string()),
             recovery_link: leftover.recovery_link.map(|link| link.to_string()),
         };

@@ -2,11 +2,13 @@
 
 use osier_core::{EntryHash, NodeId, Retraction, Role, Seq, SpaceLink, Ticket, TopicId, WireEntry};
 use osier_session::{View, ViewError};
+use osier_status::TopicPhase;
 use osier_sync::{Archived, retracted_beyond_cut};
 
 use crate::{
-    Error, Osier, Result, Space, Topic,
+    Error, Membership, Osier, Result, Space, Topic,
     page::{blocking, stored},
+    pending::has_archive_in_reach,
 };
 
 /// What a node has kept of a topic or a closed space that it has left. Joining again puts it back.
@@ -16,12 +18,14 @@ pub struct Leftover {
     /// The topic, or the space.
     pub id: TopicId,
     /// This node's pending and undelivered entries, and those of others that it had set aside. An owner or an archive
-    /// keeps the whole history.
+    /// keeps the whole history, and so does a node whose archives may lack some of it.
     pub entries: u64,
     /// To join again, if the whole history of a topic outside a closed space is kept.
     pub ticket: Option<Ticket>,
     /// The space's recovery link, unless [`Space::forget_recovery_link`] had been called.
     pub recovery_link: Option<SpaceLink>,
+    /// Whether it has a closed space's roster, of which the server may lack some.
+    pub has_roster: bool,
 }
 
 /// What a call that leaves does with entries that may exist nowhere else. For the local API.
@@ -47,6 +51,7 @@ impl Osier {
         Ok(Leftover {
             id,
             entries: stored.entries,
+            has_roster: stored.has_roster(),
             ticket: stored.ticket.map(|text| text.parse()).transpose()?,
             recovery_link: stored.recovery_link.map(|text| text.parse()).transpose()?,
         })
@@ -63,38 +68,69 @@ impl Osier {
 }
 
 impl Topic {
-    /// Call it once the topic has stopped, so that no write follows.
-    pub(crate) async fn keep_last_copies(&self) -> Result<()> {
-        let archived = self.stored_archived().await.unwrap_or_default();
-        let keeps_log =
-            self.is_owned() || self.role() == Role::Archive || archived == Archived::everything();
-        let me = self.inner.id();
-        let read = self.read(move |view| {
-            let entries = last_copies(view, me, &archived, keeps_log).map_err(Error::read)?;
-            let erased = erased_by(&entries, view, me);
-            Ok((entries, erased))
-        });
-        let (store, ticket) = (self.inner.store()?, Ticket::clone(&self.ticket));
-        let Ok((entries, erased)) = read.await else {
-            // Any entry may be a last copy. But a topic that cannot be read at all must still be removable.
-            _ = blocking(move || Ok(store.keep_log(&ticket)?)).await;
-            return Ok(());
+    /// Whether the archives are known to have what they once confirmed. One that is out of reach may be lost.
+    pub(crate) async fn is_safe_at_archives(&self) -> bool {
+        let Ok((info, Some(detail))) = self.info_with_completion().await else {
+            return false;
         };
+        if detail.lost_before.is_some() {
+            return false;
+        }
+        // No archive answers a removed device, so only a declared loss can count for it.
+        if let Ok(Some(log)) = self.roster_log()
+            && Membership::of(&log, self.inner.id()) == Membership::Removed
+        {
+            return true;
+        }
+        detail.away.is_empty()
+            && info.state.is_some_and(|state| {
+                state.phase == TopicPhase::Synced && has_archive_in_reach(&state)
+            })
+    }
+
+    /// Call it once the topic has stopped, so that no write follows.
+    pub(crate) async fn keep_last_copies(&self, is_safe_at_archives: bool) -> Result<()> {
+        let mut archived = self.stored_archived().await.unwrap_or_default();
+        let mut keeps_log =
+            self.is_owned() || self.role() == Role::Archive || archived == Archived::everything();
+        if !is_safe_at_archives {
+            archived = Archived::default();
+            // A cache answers only for what its user wrote (`LGT-17`).
+            keeps_log |= !self.inner.store()?.is_cache(self.id()).unwrap_or(false);
+        }
         let is_upgraded = self
             .roster_log()
             .ok()
             .flatten()
             .is_some_and(|log| log.roster().is_upgraded());
-        let erases = self
-            .ticket
-            .closed_space()
-            .filter(|_| is_upgraded)
-            .map(|space| (space, erased));
+        let space = self.ticket.closed_space().filter(|_| is_upgraded);
+        let me = self.inner.id();
+        let read = self.read(move |view| {
+            let entries = last_copies(view, me, &archived, keeps_log).map_err(Error::read)?;
+            let Some(space) = space else {
+                return Ok((entries, None));
+            };
+            let erased = match retracted_beyond_cut(view, me) {
+                Ok(foreign) if keeps_log => Vec::from_iter(foreign),
+                Ok(foreign) => targets_of(&entries)
+                    .filter(|target| foreign.contains(target))
+                    .collect(),
+                // Any of them may be another device's.
+                Err(_) => targets_of(&entries).collect(),
+            };
+            Ok((entries, Some((space, erased))))
+        });
+        let (store, ticket) = (self.inner.store()?, Ticket::clone(&self.ticket));
+        let Ok((entries, erases)) = read.await else {
+            // Any entry may be a last copy. But a topic that cannot be read at all must still be removable.
+            _ = blocking(move || Ok(store.keep_log(&ticket)?)).await;
+            return Ok(());
+        };
         blocking(move || {
             if keeps_log {
                 store.keep_log(&ticket)?;
             }
-            if !entries.is_empty() {
+            if keeps_log || !entries.is_empty() {
                 store.keep_entries(ticket.topic(), &entries, erases)?;
             }
             Ok(())
@@ -118,6 +154,20 @@ impl Space {
         Ok(erased)
     }
 
+    /// Kept messages are of no use without the roster, and a removal may be known nowhere else.
+    pub(crate) async fn keep_roster(&self) -> Result<()> {
+        if !self.is_closed() {
+            return Ok(());
+        }
+        for topic in self.joined_topics()?.iter().chain([self.control()]) {
+            if !topic.is_safe_at_archives().await {
+                let (store, id) = (topic.inner.store()?, self.id());
+                return blocking(move || Ok(store.keep_roster(id)?)).await;
+            }
+        }
+        Ok(())
+    }
+
     pub(crate) async fn keep_recovery_link(&self) -> Result<()> {
         // Without a roster, it is the link of no member.
         if !self.is_closed() || self.roster().is_err() {
@@ -131,20 +181,12 @@ impl Space {
     }
 }
 
-/// What this node's retractions among these entries would erase of other devices.
-fn erased_by(entries: &[WireEntry], view: &dyn View, me: NodeId) -> Vec<EntryHash> {
-    let mut targets: Vec<EntryHash> = entries
+/// What these entries retract.
+fn targets_of(entries: &[WireEntry]) -> impl Iterator<Item = EntryHash> {
+    entries
         .iter()
         .filter_map(|entry| stored(entry.clone()).ok())
         .filter_map(|entry| Some(Retraction::of(&entry)?.target()))
-        .collect();
-    // If the targets cannot be read, any of them may be another device's.
-    if !targets.is_empty()
-        && let Ok(foreign) = retracted_beyond_cut(view, me)
-    {
-        targets.retain(|target| foreign.contains(target));
-    }
-    targets
 }
 
 fn last_copies(

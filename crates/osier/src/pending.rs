@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use osier_core::{Entry, Role, Seq, Verified, Writing};
 use osier_policy::{Archived, StoredLedger};
+use osier_status::TopicState;
 use osier_task::{Instant, sleep};
 
 use crate::{Error, TopicPhase, Window, error::Result, page, page::blocking, topic::Topic};
@@ -80,9 +81,7 @@ impl Topic {
         };
         let is_in_reach = info.state.is_some_and(|state| {
             matches!(state.phase, TopicPhase::Syncing | TopicPhase::Behind)
-                || state.providers.iter().any(|provider| {
-                    provider.trusted && provider.connected && provider.role == Role::Archive
-                })
+                || has_archive_in_reach(&state)
         });
         detail.pending_entries > 0 && is_in_reach
     }
@@ -112,6 +111,13 @@ impl Topic {
         }
         Ok(archived)
     }
+}
+
+pub(crate) fn has_archive_in_reach(state: &TopicState) -> bool {
+    state
+        .providers
+        .iter()
+        .any(|provider| provider.trusted && provider.connected && provider.role == Role::Archive)
 }
 
 /// Returns once nothing is pending that an archive could confirm now, or after [`DELIVERY_WAIT`].

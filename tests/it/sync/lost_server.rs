@@ -591,3 +591,53 @@ fn a_late_old_server_brings_a_lost_joiner_and_lost_changes_of_topics() {
     wait_until("the owner reads the plan", || has_plan(&owner));
     assert_eq!(roster(&owner)["lost"], json!([]));
 }
+
+/// STO-231.
+#[test]
+fn members_that_leave_while_the_server_is_lost_keep_what_it_had_confirmed() {
+    let club = Club::found();
+    let (peer, light, absent) = (club.admit(), light_member(&club.owner), club.admit());
+    let owner = club.owner.stop();
+    publish(&absent, "of the absent");
+    wait_until("it has spread", || has(&peer, "of the absent"));
+    drop(absent);
+    let peer = peer.stop();
+    publish(&light, "of the light");
+    light.until_state(TOPIC, |state| state["status"]["pending"] == 0);
+    let light = light.stop();
+    drop(club.server);
+
+    let members = [(peer, "peer"), (light, "light")].map(|(folder, role)| {
+        let member = Node::start_in(folder);
+        let said = member.ok(&["space", "leave", "club"]);
+        assert!(!said.contains("gone"), "{said}");
+        (member, role)
+    });
+    let owner = Node::start_in(owner);
+    let _next = replace_server(&owner);
+    for (member, role) in &members {
+        member.ok(&["space", "join", &invite_of(&owner), "--role", role]);
+    }
+    wait_until("both have returned", || {
+        has(&owner, "of the absent") && has(&owner, "of the light")
+    });
+}
+
+/// STO-231.
+#[test]
+fn the_last_node_with_the_roster_can_leave_and_still_replace_the_server() {
+    let club = Club::found();
+    let recovery = recovery_link(&club.owner);
+    publish(&club.owner, "history");
+    club.owner
+        .until_state(TOPIC, |state| state["status"]["pending"] == 0);
+    let owner = club.owner.stop();
+    drop(club.server);
+    ok(&owner.path(), &["space", "leave", "club"]);
+    assert!(ok(&owner.path(), &["topic", "leftovers"]).contains("roster"));
+
+    let (owner, next) = (Node::start_in(owner), Node::start());
+    owner.ok(&["space", "replace-server", &recovery, &token_of(&next)]);
+    wait_until("it has returned", || has(&next, "history"));
+    assert!(!owner.ok(&["topic", "leftovers"]).contains("roster"));
+}

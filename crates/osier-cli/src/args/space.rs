@@ -91,12 +91,12 @@ pub(crate) enum SpaceCommand {
         /// Space: name, id or id prefix
         space: String,
     },
-    /// Leave a space and its topics, and delete their history from this node
+    /// Leave a space and its topics, and delete their history from this node, unless the archives may lack it
     Leave {
         /// Space: name, id or id prefix
         space: String,
         /// Required if this node archives any of them or has pending messages there, since there
-        /// may be no other copy
+        /// may be no other copy. Keeps no messages as leftovers
         #[arg(long)]
         delete_history: bool,
     },

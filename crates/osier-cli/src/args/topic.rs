@@ -83,12 +83,12 @@ pub(crate) enum TopicCommand {
         #[arg(long, value_name = "ID")]
         discard: Option<osier::TopicId>,
     },
-    /// Leave a topic and delete its history from this node
+    /// Leave a topic and delete its history from this node, unless the archives may lack it
     Leave {
         /// Topic: name, id or id prefix
         topic: String,
         /// Required if this node archives the topic or has pending messages in it, since there may
-        /// be no other copy
+        /// be no other copy. Keeps no messages as leftovers
         #[arg(long)]
         delete_history: bool,
     },

@@ -46,7 +46,7 @@ pub(super) fn require_none(node: &Client, topics: &[Topic]) -> Result {
         Failure::usage(format!("leaving would delete pending messages in {name}"))
             .because(pending)
             .hint(format!(
-                "Let the node sync with {archive} first, or pass --delete-history"
+                "Let the node sync with {archive} first, or pass --delete-history. That deletes all other messages here too, which may be the last copies if {archive} is lost"
             )),
     )
 }
@@ -131,12 +131,21 @@ pub(super) fn undelivered(context: &Context, topic: &str, discard: bool) -> Resu
 pub(super) fn note_leftovers(context: &Context, left: &Left) {
     if left.kept_entries > 0 {
         context.out.note(format!(
-            "entries that may exist nowhere else stay on this node until it joins again: {}",
+            "entries that may exist nowhere else stay on this node until it joins again: {}; `osier topic leftovers` lists them, and --discard erases them",
             left.kept_entries
         ));
     }
     if left.kept_recovery_link {
         context.out.note("your recovery link stays on this node; `osier topic leftovers` prints it, and --discard erases it");
+    }
+}
+
+/// Completes "its history is".
+pub(super) const fn fate_of_history(left: &Left) -> &'static str {
+    if left.kept_entries > 0 {
+        "no longer shown on this node"
+    } else {
+        "gone from this node"
     }
 }
 
@@ -148,10 +157,18 @@ pub(super) fn leftovers(context: &Context, discard: Option<osier::TopicId>) -> R
     };
     let mut lines = Vec::new();
     for leftover in &listed.leftovers {
-        lines.push(match &leftover.recovery_link {
-            Some(link) => format!("{}  recovery link: {link}", leftover.id),
-            None => format!("{}  entries: {}", leftover.id, leftover.entries),
-        });
+        let id = &leftover.id;
+        if leftover.entries > 0 {
+            lines.push(format!("{id}  entries: {}", leftover.entries));
+        }
+        if leftover.has_roster {
+            lines.push(format!(
+                "{id}  the space's roster, which may exist nowhere else"
+            ));
+        }
+        if let Some(link) = &leftover.recovery_link {
+            lines.push(format!("{id}  recovery link: {link}"));
+        }
         lines.extend(
             leftover
                 .ticket

@@ -228,7 +228,8 @@ fn leave(context: &Context, space: &str, delete_history: bool) -> Result {
     pending::note_leftovers(context, &left);
     let name = one_line(&left.name);
     let text = format!(
-        "left space {name}, and each of its topics that no other space lists; their history is gone from this node"
+        "left space {name}, and each of its topics that no other space lists; their history is {}",
+        pending::fate_of_history(&left)
     );
     context.out.print(&left, text)
 }

@@ -88,7 +88,10 @@ pub(crate) fn run(context: &Context, command: TopicCommand) -> Result {
                 out.note("its uploads have ended too; after joining again, run `osier archive TOPIC URL`");
             }
             let name = text::one_line(&left.name);
-            let text = format!("left topic {name}; its history is gone from this node");
+            let text = format!(
+                "left topic {name}; its history is {}",
+                pending::fate_of_history(&left)
+            );
             out.print(&left, text)
         }
     }

@@ -3,10 +3,12 @@
 use std::collections::BTreeSet;
 
 use osier_core::{
-    Control, Cut, EntryHash, Note, Ticket, TopicId, WireEntry, WriteAccess, decode_canonical,
-    encode_canonical,
+    Control, Cut, EntryHash, MemberId, NodeId, Note, RosterStep, Ticket, TopicId, WireEntry,
+    WriteAccess, decode_canonical, encode_canonical,
 };
+use osier_view::Lsn;
 use redb::ReadableTable;
+use serde::{Deserialize, Serialize};
 
 use crate::{
     Batch, ControlRow, Store, StoreError,
@@ -32,6 +34,14 @@ pub struct Leftover {
     pub recovery_link: Option<String>,
     /// The topic's closed space, and what the entries would erase of other devices there (`CLO-17`).
     pub erases: Option<(TopicId, Vec<EntryHash>)>,
+    roster: Option<KeptRoster>,
+}
+
+/// A closed space's rows of the tables `roster` and `device`.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+struct KeptRoster {
+    rows: Vec<Vec<u8>>,
+    devices: Vec<(NodeId, MemberId)>,
 }
 
 impl Store {
@@ -58,6 +68,20 @@ impl Store {
     pub fn keep_recovery_link(&self, space: TopicId, link: String) -> Result<(), StoreError> {
         self.change_leftover(space, |_, leftover| {
             leftover.recovery_link = Some(link);
+            Ok(())
+        })
+    }
+
+    pub fn keep_roster(&self, space: TopicId) -> Result<(), StoreError> {
+        self.change_leftover(space, |tables, leftover| {
+            let no = tables.number_or_unknown(&space)?;
+            let rows: Vec<_> = tables.roster.rows(no, |_: Lsn, row| Ok(row.to_vec()))?;
+            let devices = tables.device.rows(no, |device: NodeId, member| {
+                Ok((device, MemberId::from_bytes(*member)))
+            })?;
+            if !rows.is_empty() {
+                leftover.roster = Some(KeptRoster { rows, devices });
+            }
             Ok(())
         })
     }
@@ -128,20 +152,21 @@ impl Store {
                 ticket,
                 recovery_link,
                 erases,
+                roster,
             } = leftover;
             remove_range(
                 &mut tables.leftover_entry,
                 entry_key(topic, entries)..=entry_key(topic, u64::MAX),
             )?;
-            if entries > 0 || recovery_link.is_some() {
-                let row = encode_canonical(&(entries, ticket, recovery_link, erases));
+            if entries > 0 || recovery_link.is_some() || roster.is_some() {
+                let row = encode_canonical(&(entries, ticket, recovery_link, erases, roster));
                 tables.leftover.insert(topic.as_bytes(), row.as_slice())?;
             }
             Ok(())
         })
     }
 
-    /// Puts the entries back into a topic that was joined again, and is not syncing yet.
+    /// Puts the entries or the roster back into a topic that was joined again, and is not syncing yet.
     pub fn restore_leftover(&self, ticket: &Ticket) -> Result<(), StoreError> {
         let topic = ticket.topic();
         let mut restored = 0;
@@ -153,11 +178,23 @@ impl Store {
             restored += entries.len() as u64;
             self.restore_entries(ticket, entries)?;
         }
-        if restored == 0 {
+        if restored == 0 && !self.leftover(topic)?.has_roster() {
             return Ok(());
         }
-        self.change_leftover(topic, |_, leftover| {
+        self.change_leftover(topic, |tables, leftover| {
             leftover.entries = 0;
+            if let Some(KeptRoster { rows, devices }) = leftover.roster.take() {
+                let no = super::number_or_create(tables, &topic)?;
+                super::roster::put(
+                    tables,
+                    no,
+                    &RosterStep {
+                        rows,
+                        devices,
+                        ..RosterStep::default()
+                    },
+                )?;
+            }
             Ok(())
         })
     }
@@ -215,14 +252,19 @@ impl Store {
 
 impl Leftover {
     fn decode(row: &[u8]) -> Result<Self> {
-        let (entries, ticket, recovery_link, erases) =
+        let (entries, ticket, recovery_link, erases, roster) =
             decode_canonical("leftover row", row, usize::MAX).map_err(Cause::invalid)?;
         Ok(Self {
             entries,
             ticket,
             recovery_link,
             erases,
+            roster,
         })
+    }
+
+    pub const fn has_roster(&self) -> bool {
+        self.roster.is_some()
     }
 
     /// Counts one more entry.

@@ -276,7 +276,8 @@ impl Osier {
     /// holds back writes until it has fetched its entries.
     ///
     /// An archive in reach first gets up to ten seconds to confirm what is pending. What it has not stays in
-    /// [`Osier::leftovers`]. So does the whole history on an owner or an archive, until [`Osier::discard_leftover`].
+    /// [`Osier::leftovers`]. So does the whole history on an owner or an archive, or if the topic is not synced with its
+    /// archives, until [`Osier::discard_leftover`].
     ///
     /// # Errors
     /// If the topic is unknown, a space lists it, or the store cannot be written.
@@ -307,6 +308,10 @@ impl Osier {
             .topic(id)
             .ok()
             .filter(|_| last_copies == LastCopies::Keep);
+        let is_safe_at_archives = match &topic {
+            Some(topic) => topic.is_safe_at_archives().await,
+            None => false,
+        };
         let inner = Arc::clone(&self.inner);
         // Spawned so that cancellation cannot leave the topic half removed.
         let leaving = async move {
@@ -316,7 +321,7 @@ impl Osier {
                 node.forget_roster(id);
             }
             if let Some(topic) = topic
-                && let Err(error) = topic.keep_last_copies().await
+                && let Err(error) = topic.keep_last_copies(is_safe_at_archives).await
             {
                 // A call that fails has no effect.
                 if let (Some(node), Some(record)) = (inner.running(), inner.store()?.topic(id)?) {
@@ -331,7 +336,8 @@ impl Osier {
             let remove = move || {
                 // A topic that cannot be read must still be removable.
                 let own = page::view(&store, id).and_then(|view| page::last_of(&*view, me));
-                if !matches!(own, Ok(None)) || store.leftover(id)?.entries > 0 {
+                let kept = store.leftover(id)?;
+                if !matches!(own, Ok(None)) || kept.entries > 0 || kept.has_roster() {
                     node.remember_left(id)?;
                 }
                 Ok(store.remove_topic(id)?)

@@ -161,6 +161,9 @@ impl Space {
             return self.node.leave(self.id()).await;
         }
         self.keep_recovery_link().await?;
+        if last_copies == LastCopies::Keep {
+            self.keep_roster().await?;
+        }
         // The control topic goes last, because its list says what else there is to leave.
         for topic in self.topics_only_here()? {
             self.node.remove_topic(topic.id(), last_copies).await?;

@@ -279,7 +279,7 @@ impl SetAside {
 }
 
 impl Membership {
-    pub(super) fn of(log: &Log, node: NodeId) -> Self {
+    pub(crate) fn of(log: &Log, node: NodeId) -> Self {
         let roster = log.roster();
         match roster.member_of(node) {
             _ if roster.live_member_of(node).is_some() => Self::Device,

@@ -18,7 +18,7 @@ async fn pending_messages_outlast_leaving_and_are_delivered_after_a_return() {
         member.space.leave().await.unwrap();
 
         let kept = member.node.leftovers().unwrap();
-        assert_eq!(kept.iter().map(|leftover| leftover.entries).sum::<u64>(), 1);
+        assert_eq!(kept.iter().map(|leftover| leftover.entries).sum::<u64>(), 2);
         let link = kept
             .into_iter()
             .find_map(|leftover| leftover.recovery_link)
