@@ -98,10 +98,10 @@ def test_leaving_keeps_an_unsaved_recovery_link(start: Start, form: Form) -> Non
     laptop = start("laptop")
     laptop.join_space(club.invite()).leave()
     node = form.connect(laptop.data_dir)
-    (leftover,) = form.run(node.leftovers())
+    (leftover,) = [kept for kept in form.run(node.leftovers()) if not kept["roster_of"]]
     assert leftover["id"] == club.id and leftover["recovery_link"]
     form.run(node.discard_leftover(club.id))
-    assert form.run(node.leftovers()) == []
+    assert leftover not in form.run(node.leftovers())
 
 
 def test_an_upgrade_takes_only_the_owners_link(start: Start, form: Form) -> None:

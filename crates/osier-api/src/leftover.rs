@@ -13,7 +13,7 @@ pub struct Leftovers {
 /// It may exist nowhere else. Joining again puts it back.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Leftover {
-    /// The topic, or the closed space.
+    /// The topic, or the closed space. A roster has an id of its own.
     pub id: Hex,
     /// This node's pending and undelivered entries, and those of others that it had set aside. An owner or an archive keeps all,
     /// and so does a node whose archives may lack some.
@@ -24,8 +24,9 @@ pub struct Leftover {
     /// The space's recovery link, unless that had been erased.
     #[schema(required = true)]
     pub recovery_link: Option<String>,
-    /// Whether it has a closed space's roster, of which the server may lack some.
-    pub has_roster: bool,
+    /// Set if this is the roster of that closed space, of which the server may lack some.
+    #[schema(required = true)]
+    pub roster_of: Option<Hex>,
 }
 
 impl Leftovers {
@@ -33,7 +34,7 @@ impl Leftovers {
         let show = |leftover: osier::Leftover| Leftover {
             id: hex(leftover.id),
             entries: leftover.entries,
-            has_roster: leftover.has_roster,
+            roster_of: leftover.roster_of.map(hex),
             ticket: leftover.ticket.map(|ticket| ticket.to_string()),
             recovery_link: leftover.recovery_link.map(|link| link.to_string()),
         };

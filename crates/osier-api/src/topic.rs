@@ -420,6 +420,9 @@ pub struct Left {
     /// Whether it has kept a recovery link that was not marked as saved. `/v1/leftovers` has it.
     #[serde(default)]
     pub kept_recovery_link: bool,
+    /// Whether it has kept a closed space's roster.
+    #[serde(default)]
+    pub kept_roster: bool,
 }
 
 impl Left {
@@ -430,12 +433,14 @@ impl Left {
         topics: &[osier::Topic],
     ) -> osier::Result<Self> {
         let mut kept = node.leftovers()?;
+        let kept_roster = kept.iter().any(|leftover| leftover.roster_of == Some(id));
         kept.retain(|leftover| topics.iter().any(|topic| topic.id() == leftover.id));
         Ok(Self {
             left: hex(id),
             name: name.to_owned(),
             kept_entries: kept.iter().map(|leftover| leftover.entries).sum(),
             kept_recovery_link: kept.iter().any(|leftover| leftover.recovery_link.is_some()),
+            kept_roster,
         })
     }
 }

@@ -15,7 +15,7 @@ use crate::{
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct Leftover {
-    /// The topic, or the space.
+    /// The topic, or the space. A roster has an id of its own.
     pub id: TopicId,
     /// This node's pending and undelivered entries, and those of others that it had set aside. An owner or an archive
     /// keeps the whole history, and so does a node whose archives may lack some of it.
@@ -24,8 +24,8 @@ pub struct Leftover {
     pub ticket: Option<Ticket>,
     /// The space's recovery link, unless [`Space::forget_recovery_link`] had been called.
     pub recovery_link: Option<SpaceLink>,
-    /// Whether it has a closed space's roster, of which the server may lack some.
-    pub has_roster: bool,
+    /// Set if this is the roster of that closed space, of which the server may lack some.
+    pub roster_of: Option<TopicId>,
 }
 
 /// What a call that leaves does with entries that may exist nowhere else. For the local API.
@@ -51,7 +51,7 @@ impl Osier {
         Ok(Leftover {
             id,
             entries: stored.entries,
-            has_roster: stored.has_roster(),
+            roster_of: stored.roster_of(),
             ticket: stored.ticket.map(|text| text.parse()).transpose()?,
             recovery_link: stored.recovery_link.map(|text| text.parse()).transpose()?,
         })

@@ -210,10 +210,11 @@ test("an upgrade takes the owner's link, and leaving keeps an unsaved one", LIMI
   const [node, laptop] = await Promise.all([start(t), start(t)]);
   const club = await node.createSpace("club", { closed: true });
   await (await laptop.joinSpace(await club.invite())).leave();
-  const [leftover] = await laptop.leftovers();
+  const links = async () => (await laptop.leftovers()).filter((kept) => kept.recovery_link);
+  const [leftover] = await links();
   assert.equal(leftover?.id, club.id);
   await laptop.discardLeftover(club.id);
-  assert.deepEqual(await laptop.leftovers(), []);
+  assert.deepEqual(await links(), []);
   await assert.rejects(laptop.discardLeftover(club.id), { code: "not_found" });
 
   const recoveryLink = leftover.recovery_link ?? assert.fail("no link was kept");

@@ -357,7 +357,10 @@ fn leaving_keeps_an_unsaved_recovery_link() {
     } = Club::found();
     owner.ok(&["space", "leave", "club"]);
     let listed = owner.ok(&["topic", "leftovers"]);
-    let link = listed.split_whitespace().last().expect("a link");
+    let link = listed
+        .split_whitespace()
+        .find(|word| word.starts_with("osier1"))
+        .expect("a link");
     owner.ok(&["space", "join", link]);
     assert_eq!(recovery_link(&owner), link);
     owner.ok(&["space", "recovery-link", "club", "--forget"]);
@@ -634,7 +637,19 @@ fn the_last_node_with_the_roster_can_leave_and_still_replace_the_server() {
     let owner = club.owner.stop();
     drop(club.server);
     ok(&owner.path(), &["space", "leave", "club"]);
-    assert!(ok(&owner.path(), &["topic", "leftovers"]).contains("roster"));
+    let listed = ok(&owner.path(), &["topic", "leftovers"]);
+    let link = listed
+        .lines()
+        .find(|line| line.contains("recovery link"))
+        .unwrap();
+    let rest = ok(
+        &owner.path(),
+        &["topic", "leftovers", "--discard", &link[..64]],
+    );
+    assert!(
+        rest.contains("roster") && !rest.contains("recovery link"),
+        "{rest}"
+    );
 
     let (owner, next) = (Node::start_in(owner), Node::start());
     owner.ok(&["space", "replace-server", &recovery, &token_of(&next)]);

@@ -135,6 +135,9 @@ pub(super) fn note_leftovers(context: &Context, left: &Left) {
             left.kept_entries
         ));
     }
+    if left.kept_roster {
+        context.out.note("the space's roster stays on this node until it joins again, since the server may lack some of it");
+    }
     if left.kept_recovery_link {
         context.out.note("your recovery link stays on this node; `osier topic leftovers` prints it, and --discard erases it");
     }
@@ -155,16 +158,19 @@ pub(super) fn leftovers(context: &Context, discard: Option<osier::TopicId>) -> R
         Some(id) => node.delete(&format!("/v1/leftovers/{id}"))?,
         None => node.get("/v1/leftovers")?,
     };
+    if let Some(id) = discard {
+        context
+            .out
+            .note(format!("nothing is left of {id}; this remains:"));
+    }
     let mut lines = Vec::new();
     for leftover in &listed.leftovers {
         let id = &leftover.id;
         if leftover.entries > 0 {
             lines.push(format!("{id}  entries: {}", leftover.entries));
         }
-        if leftover.has_roster {
-            lines.push(format!(
-                "{id}  the space's roster, which may exist nowhere else"
-            ));
+        if let Some(space) = &leftover.roster_of {
+            lines.push(format!("{id}  the roster of space {}; its kept messages need it, and it may have removals that no other node knows", space.short()));
         }
         if let Some(link) = &leftover.recovery_link {
             lines.push(format!("{id}  recovery link: {link}"));

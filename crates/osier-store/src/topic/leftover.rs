@@ -40,6 +40,7 @@ pub struct Leftover {
 /// A closed space's rows of the tables `roster` and `device`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct KeptRoster {
+    space: TopicId,
     rows: Vec<Vec<u8>>,
     devices: Vec<(NodeId, MemberId)>,
 }
@@ -73,17 +74,25 @@ impl Store {
     }
 
     pub fn keep_roster(&self, space: TopicId) -> Result<(), StoreError> {
-        self.change_leftover(space, |tables, leftover| {
+        self.change_leftover(roster_id(space), |tables, leftover| {
             let no = tables.number_or_unknown(&space)?;
             let rows: Vec<_> = tables.roster.rows(no, |_: Lsn, row| Ok(row.to_vec()))?;
             let devices = tables.device.rows(no, |device: NodeId, member| {
                 Ok((device, MemberId::from_bytes(*member)))
             })?;
             if !rows.is_empty() {
-                leftover.roster = Some(KeptRoster { rows, devices });
+                leftover.roster = Some(KeptRoster {
+                    space,
+                    rows,
+                    devices,
+                });
             }
             Ok(())
         })
+    }
+
+    pub fn has_kept_roster(&self, space: TopicId) -> Result<bool, StoreError> {
+        Ok(self.leftover(roster_id(space))?.roster.is_some())
     }
 
     pub fn keep_entries(
@@ -169,6 +178,9 @@ impl Store {
     /// Puts the entries or the roster back into a topic that was joined again, and is not syncing yet.
     pub fn restore_leftover(&self, ticket: &Ticket) -> Result<(), StoreError> {
         let topic = ticket.topic();
+        if self.has_kept_roster(topic)? {
+            self.restore_roster(topic)?;
+        }
         let mut restored = 0;
         loop {
             let entries = self.leftover_entries(topic, restored)?;
@@ -178,24 +190,27 @@ impl Store {
             restored += entries.len() as u64;
             self.restore_entries(ticket, entries)?;
         }
-        if restored == 0 && !self.leftover(topic)?.has_roster() {
+        if restored == 0 {
             return Ok(());
         }
-        self.change_leftover(topic, |tables, leftover| {
+        self.change_leftover(topic, |_, leftover| {
             leftover.entries = 0;
-            if let Some(KeptRoster { rows, devices }) = leftover.roster.take() {
-                let no = super::number_or_create(tables, &topic)?;
-                super::roster::put(
-                    tables,
-                    no,
-                    &RosterStep {
-                        rows,
-                        devices,
-                        ..RosterStep::default()
-                    },
-                )?;
-            }
             Ok(())
+        })
+    }
+
+    fn restore_roster(&self, space: TopicId) -> Result<(), StoreError> {
+        self.change_leftover(roster_id(space), |tables, leftover| {
+            let Some(KeptRoster { rows, devices, .. }) = leftover.roster.take() else {
+                return Ok(());
+            };
+            let no = super::number_or_create(tables, &space)?;
+            let step = RosterStep {
+                rows,
+                devices,
+                ..RosterStep::default()
+            };
+            super::roster::put(tables, no, &step)
         })
     }
 
@@ -263,8 +278,9 @@ impl Leftover {
         })
     }
 
-    pub const fn has_roster(&self) -> bool {
-        self.roster.is_some()
+    /// The closed space whose roster this is.
+    pub fn roster_of(&self) -> Option<TopicId> {
+        self.roster.as_ref().map(|roster| roster.space)
     }
 
     /// Counts one more entry.
@@ -272,6 +288,13 @@ impl Leftover {
         self.entries += 1;
         entry_key(topic, self.entries - 1)
     }
+}
+
+/// A roster is a leftover of its own, so that discarding the space's recovery link spares it.
+fn roster_id(space: TopicId) -> TopicId {
+    let mut bytes = *space.as_bytes();
+    bytes[31] = !bytes[31];
+    TopicId::from_bytes(bytes)
 }
 
 fn entry_key(topic: TopicId, index: u64) -> [u8; 40] {

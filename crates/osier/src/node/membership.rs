@@ -336,8 +336,10 @@ impl Osier {
             let remove = move || {
                 // A topic that cannot be read must still be removable.
                 let own = page::view(&store, id).and_then(|view| page::last_of(&*view, me));
-                let kept = store.leftover(id)?;
-                if !matches!(own, Ok(None)) || kept.entries > 0 || kept.has_roster() {
+                if !matches!(own, Ok(None))
+                    || store.leftover(id)?.entries > 0
+                    || store.has_kept_roster(id)?
+                {
                     node.remember_left(id)?;
                 }
                 Ok(store.remove_topic(id)?)

@@ -329,16 +329,24 @@ async fn a_rosters_stream_a_new_server_and_a_leftover_are_described() {
     assert_eq!(post("/v1/replace-server", request)["closed"], true);
 
     assert_eq!(send(&rig, "delete", "/v1/spaces/club", None, true).0, 200);
-    let kept = &rig.json("/v1/leftovers")["leftovers"][0];
-    assert!(kept["recovery_link"].is_string(), "{kept}");
-    let (status, media, text) = send(
-        &rig,
-        "delete",
-        &format!("/v1/leftovers/{}", kept["id"].as_str().unwrap()),
-        None,
-        true,
+    let listed = rig.json("/v1/leftovers");
+    let leftovers = listed["leftovers"].as_array().unwrap();
+    assert!(
+        leftovers
+            .iter()
+            .any(|kept| kept["recovery_link"].is_string()),
+        "{listed}"
     );
-    description.check("delete", "/v1/leftovers/{t}", status, &media, &text);
+    for kept in leftovers {
+        let (status, media, text) = send(
+            &rig,
+            "delete",
+            &format!("/v1/leftovers/{}", kept["id"].as_str().unwrap()),
+            None,
+            true,
+        );
+        description.check("delete", "/v1/leftovers/{t}", status, &media, &text);
+    }
     assert_eq!(rig.json("/v1/leftovers")["leftovers"], json!([]));
     rig.stop().await;
 }
