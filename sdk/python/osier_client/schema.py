@@ -111,6 +111,7 @@ class Leftover(TypedDict):
     entries: int
     id: Hex
     recovery_link: str | None
+    roster_of: Hex | None
     ticket: str | None
 
 

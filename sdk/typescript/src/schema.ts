@@ -554,13 +554,15 @@ export interface components {
         Leftover: {
             /**
              * Format: int64
-             * @description This node's pending and undelivered entries, and those of others that it had set aside. An owner or an archive keeps all.
+             * @description This node's pending and undelivered entries, and those of others that it had set aside. An owner or an archive keeps all,
+             *     and so does a node whose archives may lack some.
              */
             entries: number;
-            /** @description The topic, or the closed space. */
+            /** @description The topic, or the closed space. A roster has an id of its own. */
             id: components["schemas"]["Hex"];
             /** @description The space's recovery link, unless that had been erased. */
             recovery_link: string | null;
+            roster_of: components["schemas"]["Hex"] | null;
             /** @description To join again, if it has kept all of a topic outside a closed space. */
             ticket: string | null;
         };
