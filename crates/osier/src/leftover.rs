@@ -82,9 +82,11 @@ impl Topic {
         {
             return true;
         }
+        // A node without room never gets synced, and leaving must free its disk.
+        let is_full = detail.refusal.is_some();
         detail.away.is_empty()
             && info.state.is_some_and(|state| {
-                state.phase == TopicPhase::Synced && has_archive_in_reach(&state)
+                (state.phase == TopicPhase::Synced || is_full) && has_archive_in_reach(&state)
             })
     }
 
