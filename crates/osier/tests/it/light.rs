@@ -70,7 +70,7 @@ async fn all_caches_share_one_budget_and_timelines_reach_beyond_it() {
     assert_eq!((update.messages.len(), update.status.unproven), (100, None));
 }
 
-async fn until_synced(topic: &Topic) {
+pub(crate) async fn until_synced(topic: &Topic) {
     let is_synced = async {
         while topic
             .info()

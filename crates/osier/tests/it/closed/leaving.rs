@@ -3,6 +3,7 @@
 use osier::{JoinOptions, Role};
 
 use super::{Club, Person, shows};
+use crate::light::until_synced;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pending_messages_outlast_leaving_and_are_delivered_after_a_return() {
@@ -38,14 +39,15 @@ async fn leaving_delivers_first() {
     let club = Club::found().await;
     let member = club.admit("member").await;
     member.space.forget_recovery_link().await.unwrap();
-    member
-        .topic("general")
-        .await
-        .publish("goodbye")
-        .await
-        .unwrap();
+    let general = member.topic("general").await;
+    // A node that is not synced keeps everything.
+    for topic in [member.space.control(), &general] {
+        until_synced(topic).await;
+    }
+    general.publish("goodbye").await.unwrap();
     member.space.leave().await.unwrap();
-    assert!(member.node.leftovers().unwrap().is_empty());
+    let kept = member.node.leftovers().unwrap();
+    assert!(kept.is_empty(), "{kept:?}");
     shows(&club.owner.topic("general").await, &["goodbye"]).await;
     club.close(&[&member.node]).await;
 }
