@@ -199,6 +199,12 @@ impl Driver {
                     let _ = reply.send(ask_to_host(&connections, &server, request).await);
                 });
             }
+            Command::Probe(peer, reply) => {
+                let connections = Arc::clone(&self.connections);
+                self.connections.net().sessions.spawn(async move {
+                    let _ = reply.send(Ok(connections.is_alive(peer).await));
+                });
+            }
             Command::Stop => unreachable!("`run` returns on `Stop`"),
         }
     }

@@ -1,6 +1,6 @@
 //! Messages to the driver.
 
-use osier_core::TopicId;
+use osier_core::{NodeId, TopicId};
 use osier_roster::Server;
 use osier_session::HostRequest;
 use osier_status::{CompletionDetail, TopicState};
@@ -42,6 +42,7 @@ pub(crate) enum Command {
     Listen(TopicId, Responder<EphemeralStream>),
     Timeline(TopicId, Wanted, Responder<TimelineFeed>),
     AskToHost(Server, HostRequest, Responder<()>),
+    Probe(NodeId, Responder<bool>),
     /// The command channel closes when shutdown is complete.
     Stop,
 }

@@ -381,6 +381,13 @@ impl Node {
             .send_if_modified(|rosters| rosters.remove(&space).is_some());
     }
 
+    /// Whether `peer` responds now. A topic's state shows a crashed peer as connected for some seconds.
+    pub async fn is_alive(&self, peer: NodeId) -> bool {
+        self.call(|reply| Command::Probe(peer, reply))
+            .await
+            .unwrap_or(false)
+    }
+
     /// Asks a server to keep a closed space.
     pub async fn ask_to_host(&self, server: Server, request: HostRequest) -> Result<(), NodeError> {
         self.call(|reply| Command::AskToHost(server, request, reply))

@@ -221,7 +221,7 @@ pub(crate) const SILENT_BEATS_MAX: u32 = 3;
 /// Peers from which keep-alives are sent together. Above the neighbours of a few topics.
 pub(crate) const HEARTBEAT_PEERS_MIN: usize = 16;
 
-/// A superseded connection is closed unless it answers a probe within this time.
+/// A connection counts as dead unless it answers a probe within this time.
 pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A neighbour that blocks one write for this long is disconnected.

@@ -1,5 +1,7 @@
 //! What leaving does not delete, because it may exist nowhere else (`STO-231`).
 
+use std::collections::BTreeMap;
+
 use osier_core::{EntryHash, NodeId, Retraction, Role, Seq, SpaceLink, Ticket, TopicId, WireEntry};
 use osier_session::{View, ViewError};
 use osier_status::TopicPhase;
@@ -8,7 +10,7 @@ use osier_sync::{Archived, retracted_beyond_cut};
 use crate::{
     Error, Membership, Osier, Result, Space, Topic,
     page::{blocking, stored},
-    pending::has_archive_in_reach,
+    pending::archives_in_reach,
 };
 
 /// What a node has kept of a topic or a closed space that it has left. Joining again puts it back.
@@ -36,7 +38,51 @@ pub enum LastCopies {
     Delete,
 }
 
+/// How much of a topic becomes a leftover.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Kept {
+    Nothing,
+    /// What no archive has confirmed.
+    Unconfirmed,
+    /// Also what was confirmed, because the archives may have lost it.
+    Everything,
+}
+
 impl Osier {
+    /// Decides for each of `topics`, and probes each archive once.
+    pub(crate) async fn what_to_keep(
+        &self,
+        topics: &[Topic],
+        last_copies: LastCopies,
+    ) -> Vec<Kept> {
+        if last_copies == LastCopies::Delete {
+            return vec![Kept::Nothing; topics.len()];
+        }
+        let Some(node) = self.inner.running() else {
+            return vec![Kept::Everything; topics.len()];
+        };
+        let mut probed = BTreeMap::new();
+        let mut decisions = Vec::new();
+        for topic in topics {
+            let archives = topic.archives_relied_on().await;
+            let mut is_safe = archives.is_some();
+            for archive in archives.into_iter().flatten() {
+                let is_alive = match probed.get(&archive) {
+                    Some(is_alive) => *is_alive,
+                    None => node.is_alive(archive).await,
+                };
+                probed.insert(archive, is_alive);
+                is_safe &= is_alive;
+            }
+            decisions.push(if is_safe {
+                Kept::Unconfirmed
+            } else {
+                Kept::Everything
+            });
+        }
+        decisions
+    }
+
     /// What [`Osier::leave`] and [`Space::leave`] have kept.
     ///
     /// # Errors
@@ -68,34 +114,38 @@ impl Osier {
 }
 
 impl Topic {
-    /// Whether the archives are known to have what they once confirmed. One that is out of reach may be lost.
-    pub(crate) async fn is_safe_at_archives(&self) -> bool {
-        let Ok((info, Some(detail))) = self.info_with_completion().await else {
-            return false;
-        };
+    /// The archives that, if they are alive, have all that was confirmed. `None` if some of it may be lost.
+    async fn archives_relied_on(&self) -> Option<Vec<NodeId>> {
+        let (info, detail) = self.info_with_completion().await.ok()?;
+        let (state, detail) = (info.state?, detail?);
         if detail.lost_before.is_some() {
-            return false;
+            return None;
         }
         // No archive answers a removed device, so only a declared loss can count for it.
         if let Ok(Some(log)) = self.roster_log()
             && Membership::of(&log, self.inner.id()) == Membership::Removed
         {
-            return true;
+            return Some(Vec::new());
         }
         // A node without room never gets synced, and leaving must free its disk.
-        let is_full = detail.refusal.is_some();
-        detail.away.is_empty()
-            && info.state.is_some_and(|state| {
-                (state.phase == TopicPhase::Synced || is_full) && has_archive_in_reach(&state)
-            })
+        let lacks_only_room = detail.refusal.is_some()
+            && archives_in_reach(&state).all(|archive| archive.caveat.is_none());
+        let is_synced = state.phase == TopicPhase::Synced || lacks_only_room;
+        let archives: Vec<_> = archives_in_reach(&state)
+            .map(|archive| archive.node)
+            .collect();
+        (is_synced && detail.away.is_empty() && !archives.is_empty()).then_some(archives)
     }
 
     /// Call it once the topic has stopped, so that no write follows.
-    pub(crate) async fn keep_last_copies(&self, is_safe_at_archives: bool) -> Result<()> {
+    pub(crate) async fn keep_last_copies(&self, kept: Kept) -> Result<()> {
+        if kept == Kept::Nothing {
+            return Ok(());
+        }
         let mut archived = self.stored_archived().await.unwrap_or_default();
         let mut keeps_log =
             self.is_owned() || self.role() == Role::Archive || archived == Archived::everything();
-        if !is_safe_at_archives {
+        if kept == Kept::Everything {
             archived = Archived::default();
             // A cache answers only for what its user wrote (`LGT-17`).
             keeps_log |= !self.inner.store()?.is_cache(self.id()).unwrap_or(false);
@@ -109,7 +159,7 @@ impl Topic {
         let me = self.inner.id();
         let read = self.read(move |view| {
             let entries = last_copies(view, me, &archived, keeps_log).map_err(Error::read)?;
-            let Some(space) = space else {
+            let Some(space) = space.filter(|_| keeps_log || !entries.is_empty()) else {
                 return Ok((entries, None));
             };
             let erased = match retracted_beyond_cut(view, me) {
@@ -118,6 +168,10 @@ impl Topic {
                     .filter(|target| foreign.contains(target))
                     .collect(),
                 // Any of them may be another device's.
+                Err(_) if keeps_log => {
+                    let own = last_copies(view, me, &Archived::default(), false);
+                    targets_of(own.as_ref().unwrap_or(&entries)).collect()
+                }
                 Err(_) => targets_of(&entries).collect(),
             };
             Ok((entries, Some((space, erased))))
@@ -161,13 +215,8 @@ impl Space {
         if !self.is_closed() {
             return Ok(());
         }
-        for topic in self.joined_topics()?.iter().chain([self.control()]) {
-            if !topic.is_safe_at_archives().await {
-                let (store, id) = (topic.inner.store()?, self.id());
-                return blocking(move || Ok(store.keep_roster(id)?)).await;
-            }
-        }
-        Ok(())
+        let (store, id) = (self.control().inner.store()?, self.id());
+        blocking(move || Ok(store.keep_roster(id)?)).await
     }
 
     pub(crate) async fn keep_recovery_link(&self) -> Result<()> {

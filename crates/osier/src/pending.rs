@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use osier_core::{Entry, Role, Seq, Verified, Writing};
 use osier_policy::{Archived, StoredLedger};
-use osier_status::TopicState;
+use osier_status::{ProviderState, TopicState};
 use osier_task::{Instant, sleep};
 
 use crate::{Error, TopicPhase, Window, error::Result, page, page::blocking, topic::Topic};
@@ -81,7 +81,7 @@ impl Topic {
         };
         let is_in_reach = info.state.is_some_and(|state| {
             matches!(state.phase, TopicPhase::Syncing | TopicPhase::Behind)
-                || has_archive_in_reach(&state)
+                || archives_in_reach(&state).next().is_some()
         });
         detail.pending_entries > 0 && is_in_reach
     }
@@ -113,11 +113,11 @@ impl Topic {
     }
 }
 
-pub(crate) fn has_archive_in_reach(state: &TopicState) -> bool {
+pub(crate) fn archives_in_reach(state: &TopicState) -> impl Iterator<Item = &ProviderState> {
     state
         .providers
         .iter()
-        .any(|provider| provider.trusted && provider.connected && provider.role == Role::Archive)
+        .filter(|provider| provider.trusted && provider.connected && provider.role == Role::Archive)
 }
 
 /// Returns once nothing is pending that an archive could confirm now, or after [`DELIVERY_WAIT`].

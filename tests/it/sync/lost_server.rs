@@ -9,7 +9,7 @@ use crate::support::{
     PATIENCE,
     advice::follow_advice,
     files_have,
-    node::{Node, lines, reaches},
+    node::{Node, is_complete, lines, reaches},
     ok, poll, run, wait_until,
 };
 
@@ -655,4 +655,23 @@ fn the_last_node_with_the_roster_can_leave_and_still_replace_the_server() {
     owner.ok(&["space", "replace-server", &recovery, &token_of(&next)]);
     wait_until("it has returned", || has(&next, "history"));
     assert!(!owner.ok(&["topic", "leftovers"]).contains("roster"));
+}
+
+/// STO-231. The connection to the crashed server is still open.
+#[test]
+fn a_member_that_leaves_just_after_a_crash_keeps_the_last_copy() {
+    let club = Club::found();
+    let member = club.admit();
+    let owner = club.owner.stop();
+    publish(&member, "the last copy");
+    member.until_state(TOPIC, |state| {
+        state["status"]["pending"] == 0 && is_complete(state)
+    });
+    drop(club.server);
+    member.ok(&["space", "leave", "club"]);
+
+    let owner = Node::start_in(owner);
+    let _next = replace_server(&owner);
+    member.ok(&["space", "join", &invite_of(&owner)]);
+    wait_until("it has returned", || has(&owner, "the last copy"));
 }

@@ -218,17 +218,17 @@ impl Connections {
     /// Closes a superseded connection unless the peer responds on it. A live one may still carry
     /// sessions, and the peer may consider it the newest.
     async fn probe(&self, older: PooledConnection) {
-        let before = older.connection.stats().udp_rx.datagrams;
-        if older.connection.send_datagram(Bytes::new()).is_err() {
-            return;
+        if !responds(&older.connection).await && older.is_live() {
+            self.replace(&older);
         }
-        for _ in 0..PROBE_TIMEOUT.as_millis() / PROBE_STEP.as_millis() {
-            sleep(PROBE_STEP).await;
-            if older.connection.stats().udp_rx.datagrams > before || !older.is_live() {
-                return;
-            }
+    }
+
+    /// Whether `peer` responds now. The connection to a crashed peer stays open until it times out.
+    pub(crate) async fn is_alive(self: &Arc<Self>, peer: NodeId) -> bool {
+        match osier_task::timeout(PROBE_TIMEOUT, self.to(peer)).await {
+            Ok(Ok(connection)) => responds(&connection).await,
+            _ => false,
         }
-        self.replace(&older);
     }
 
     fn replace(&self, older: &PooledConnection) {
@@ -293,6 +293,25 @@ impl Connections {
         }
         gone
     }
+}
+
+/// Sends an empty datagram, which the peer's QUIC stack acknowledges.
+async fn responds(connection: &Connection) -> bool {
+    let before = connection.stats().udp_rx.datagrams;
+    if connection.send_datagram(Bytes::new()).is_err() {
+        // A peer that takes no datagrams cannot be probed.
+        return connection.close_reason().is_none();
+    }
+    for _ in 0..PROBE_TIMEOUT.as_millis() / PROBE_STEP.as_millis() {
+        sleep(PROBE_STEP).await;
+        if connection.close_reason().is_some() {
+            return false;
+        }
+        if connection.stats().udp_rx.datagrams > before {
+            return true;
+        }
+    }
+    false
 }
 
 /// Whether the peer has closed the connection in favour of another.

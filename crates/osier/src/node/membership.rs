@@ -13,7 +13,7 @@ use super::{Osier, TOPICS_MAX};
 use crate::{
     error::{Error, Result},
     join_options::JoinOptions,
-    leftover::LastCopies,
+    leftover::{Kept, LastCopies},
     light::{JoinRole, LIGHT_ENTRIES},
     page::{self, blocking},
     pending::await_delivery,
@@ -297,21 +297,16 @@ impl Osier {
             let space = space.name().to_owned();
             return Err(Error::Listed { topic: id, space });
         }
+        let topics = [self.topic(id)?];
         if last_copies == LastCopies::Keep {
-            await_delivery(&[self.topic(id)?]).await;
+            await_delivery(&topics).await;
         }
-        self.remove_topic(id, last_copies).await
+        let kept = self.what_to_keep(&topics, last_copies).await;
+        self.remove_topic(id, kept[0]).await
     }
 
-    pub(crate) async fn remove_topic(&self, id: TopicId, last_copies: LastCopies) -> Result<()> {
-        let topic = self
-            .topic(id)
-            .ok()
-            .filter(|_| last_copies == LastCopies::Keep);
-        let is_safe_at_archives = match &topic {
-            Some(topic) => topic.is_safe_at_archives().await,
-            None => false,
-        };
+    pub(crate) async fn remove_topic(&self, id: TopicId, kept: Kept) -> Result<()> {
+        let topic = self.topic(id).ok();
         let inner = Arc::clone(&self.inner);
         // Spawned so that cancellation cannot leave the topic half removed.
         let leaving = async move {
@@ -321,7 +316,7 @@ impl Osier {
                 node.forget_roster(id);
             }
             if let Some(topic) = topic
-                && let Err(error) = topic.keep_last_copies(is_safe_at_archives).await
+                && let Err(error) = topic.keep_last_copies(kept).await
             {
                 // A call that fails has no effect.
                 if let (Some(node), Some(record)) = (inner.running(), inner.store()?.topic(id)?) {

@@ -7,7 +7,7 @@ use super::Space;
 use crate::{
     error::{Error, Result},
     join_options::JoinOptions,
-    leftover::LastCopies,
+    leftover::{Kept, LastCopies},
     light::JoinRole,
     node::{JoinPlan, Osier},
     pending::await_delivery,
@@ -161,14 +161,17 @@ impl Space {
             return self.node.leave(self.id()).await;
         }
         self.keep_recovery_link().await?;
-        if last_copies == LastCopies::Keep {
+        // The control topic goes last, because its list says what else there is to leave.
+        let mut topics = self.topics_only_here()?;
+        topics.push(self.control().clone());
+        let decisions = self.node.what_to_keep(&topics, last_copies).await;
+        if decisions.contains(&Kept::Everything) {
             self.keep_roster().await?;
         }
-        // The control topic goes last, because its list says what else there is to leave.
-        for topic in self.topics_only_here()? {
-            self.node.remove_topic(topic.id(), last_copies).await?;
+        for (topic, kept) in topics.iter().zip(decisions) {
+            self.node.remove_topic(topic.id(), kept).await?;
         }
-        self.node.remove_topic(self.id(), last_copies).await
+        Ok(())
     }
 
     pub(crate) fn joined_topics(&self) -> Result<Vec<Topic>> {
