@@ -2,10 +2,14 @@
 
 use std::task::Poll;
 
-use osier_nostr::Filter;
+use osier_nostr::{Event, Filter, nip::nip01::Version};
 
 use crate::query::{
-    context::QueryContext, cursor::Candidate, merge::Merge, plan::Plan, work_budget::WorkBudget,
+    context::QueryContext,
+    cursor::{Candidate, Cursor},
+    merge::Merge,
+    plan::Plan,
+    work_budget::WorkBudget,
 };
 
 /// Planned on the first call. Every call must pass the same filter and context.
@@ -29,9 +33,23 @@ impl Candidates {
             Some(merge) => merge,
             none => {
                 let plan = Plan::new(snapshot, filter, &context.viewer, budget)?;
-                none.insert(Merge::new(plan.cursors(snapshot)?))
+                let mut cursors = plan.cursors(snapshot)?;
+                if !context.deferred.is_empty() {
+                    cursors.push(Cursor::list(
+                        context.deferred.values().map(unindexed).collect(),
+                    ));
+                }
+                none.insert(Merge::new(cursors))
             }
         };
         merge.next(snapshot, budget)
+    }
+}
+
+fn unindexed(event: &Event) -> Candidate {
+    Candidate {
+        version: Version::of(event),
+        row: None,
+        is_certain: false,
     }
 }

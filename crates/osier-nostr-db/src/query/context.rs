@@ -1,7 +1,9 @@
 //! Decides whether a candidate belongs in a query's result.
 
+use std::collections::BTreeMap;
+
 use osier_nostr::{
-    Event, Filter, Seconds,
+    Event, EventId, Filter, Seconds,
     nip::{nip17::Viewer, nip40},
 };
 
@@ -21,6 +23,8 @@ pub(crate) struct QueryContext {
     pub(crate) view: EventView,
     pub(crate) viewer: Viewer,
     pub(crate) now: Seconds,
+    /// Requested events that are durable, but not in the snapshot's tables yet.
+    pub(crate) deferred: BTreeMap<EventId, Event>,
     /// Events loaded because their rows could not decide the match.
     loaded: u64,
 }
@@ -31,6 +35,7 @@ impl QueryContext {
             view,
             viewer: viewer.clone(),
             now,
+            deferred: BTreeMap::new(),
             loaded: 0,
         }
     }
@@ -55,7 +60,9 @@ impl QueryContext {
         }
         let snapshot = self.snapshot();
         let id = &candidate.version.id;
-        let event = if snapshot.is_offloaded(id)? {
+        let event = if let Some(event) = self.deferred.get(id) {
+            Some(event.clone())
+        } else if snapshot.is_offloaded(id)? {
             budget.charge_rows(usize::from(LOAD_COST) * EVENT_ROWS);
             snapshot.load_offloaded(id, self.now)?
         } else {

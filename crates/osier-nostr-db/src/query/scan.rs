@@ -3,12 +3,13 @@
 use std::task::{Poll, ready};
 
 use osier_nostr::{
-    Event, EventId, Filter, Page, Seconds, limit as nostr_limit,
+    Commit, Event, EventId, Filter, Page, Seconds, limit as nostr_limit,
     nip::{nip01::Version, nip17::Viewer},
 };
 use osier_store::OffloadFault;
 
 use crate::{
+    EventIndex,
     error::{Context, EventDbError},
     query::{
         candidates::Candidates, context::QueryContext, view::EventView, work_budget::WorkBudget,
@@ -72,6 +73,7 @@ pub struct ScanOutcome {
 #[derive(Debug)]
 pub struct Scan {
     context: QueryContext,
+    commit: Commit,
     pages: Vec<PageScan>,
     /// Whether the look-ahead has already exhausted one budget.
     look_ahead_yielded: bool,
@@ -104,6 +106,34 @@ enum Head {
     End,
 }
 
+impl EventIndex {
+    /// Scans a snapshot at the last durable commit. A request that only names ids finds deferred events in memory
+    /// (`STO-24`), which spares it the transaction that indexes them.
+    pub fn scan(
+        &self,
+        pages: Vec<Page>,
+        viewer: &Viewer,
+        now: Seconds,
+    ) -> Result<Scan, EventDbError> {
+        let gate = &self.db.settings().gate;
+        // Groups and withholding judge an event by what indexing it has recorded.
+        let needs_tables = gate.groups().is_some() || gate.lacks_records();
+        let is_by_id = !pages.is_empty() && pages.iter().all(|page| page.filter.ids().is_some());
+        if needs_tables || !is_by_id {
+            return Ok(self.view()?.scan(pages, viewer, now));
+        }
+        let view = self.admission_view()?;
+        let ids = pages.iter().filter_map(|page| page.filter.ids()).flatten();
+        let deferred = view.snapshot().deferred.lock().look_up(ids, view.commit());
+        let mut scan = Scan::new(view, pages, viewer, now);
+        if let Some((events, commit)) = deferred {
+            scan.context.deferred = events;
+            scan.commit = commit;
+        }
+        Ok(scan)
+    }
+}
+
 impl Scan {
     pub(crate) fn new(view: EventView, pages: Vec<Page>, viewer: &Viewer, now: Seconds) -> Self {
         let page = |page| PageScan {
@@ -115,12 +145,18 @@ impl Scan {
             rest: None,
         };
         Self {
+            commit: view.commit(),
             context: QueryContext::new(view, viewer, now),
             pages: pages.into_iter().map(page).collect(),
             look_ahead_yielded: false,
             is_done: false,
             failure: None,
         }
+    }
+
+    /// The last commit whose events the scan returns.
+    pub fn commit(&self) -> Commit {
+        self.commit
     }
 
     pub fn view(&self) -> &EventView {

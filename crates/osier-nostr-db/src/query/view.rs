@@ -129,7 +129,14 @@ impl EventView {
             .snapshot
             .offloaded_positions(&event.id())
             .context(doing)?;
-        if !offloaded.is_empty() || self.snapshot.deferred.lock().ids.contains(&event.id()) {
+        if !offloaded.is_empty()
+            || self
+                .snapshot
+                .deferred
+                .lock()
+                .events
+                .contains_key(&event.id())
+        {
             return Ok(Admission::Duplicate);
         }
         match self.snapshot.row(&event.id()).context(doing)? {

@@ -6,8 +6,8 @@ use osier_core::testing::topic;
 use osier_nostr::{Event, Hidden, testing};
 use osier_store::{Lsn, testing::SimDisk};
 
-use super::support::{Fixture, seconds, viewer};
-use crate::{Admission, Settings};
+use super::support::{Fixture, author, page, seconds, viewer};
+use crate::{Admission, Budget, Settings};
 
 fn admit(fixture: &Fixture, event: &Event) -> Admission {
     fixture
@@ -74,4 +74,40 @@ fn copies_deletions_and_hidden_events_are_applied_at_once() {
     fixture.commit_one(&third);
     assert_eq!(fixture.fresh(6, 9), []);
     fixture.check();
+}
+
+#[test]
+fn a_request_for_ids_finds_deferred_events_without_a_transaction() {
+    let mut fixture = Fixture::on(&SimDisk::new(), Settings::default());
+    let indexed = testing::note(1, 1, "");
+    let deferred = testing::note(1, 2, "");
+    let private = testing::event(1, 3, 4, &[&["p", &author(1).to_string()]], "");
+    let expired = testing::event(1, 4, 1, &[&["expiration", "5"]], "");
+    let ids = [&indexed, &deferred, &private, &expired].map(|event| event.id().to_string());
+    let read = |fixture: &Fixture, keys: &[u8]| {
+        let pages = vec![page(&format!(r#"{{"ids":{ids:?}}}"#))];
+        let mut scan = fixture
+            .index
+            .scan(pages, &viewer(keys), seconds(9))
+            .unwrap();
+        assert_eq!(scan.commit(), fixture.index.commit());
+        let chunk = scan.next(Budget::default()).unwrap();
+        assert!(chunk.end.unwrap().drained);
+        chunk.events.iter().map(crate::Hit::id).collect::<Vec<_>>()
+    };
+    fixture.commit_one(&indexed);
+    let applied = fixture.view().commit();
+    for event in [&deferred, &private, &expired] {
+        fixture.commit_one(event);
+    }
+
+    assert_eq!(read(&fixture, &[]), [deferred.id(), indexed.id()]);
+    assert_eq!(
+        read(&fixture, &[1]),
+        [private.id(), deferred.id(), indexed.id()]
+    );
+    assert_eq!(fixture.index.admission_view().unwrap().commit(), applied);
+
+    fixture.commit_one(&testing::event(1, 6, 5, &[&["e", &ids[1]]], ""));
+    assert_eq!(read(&fixture, &[]), [indexed.id()]);
 }

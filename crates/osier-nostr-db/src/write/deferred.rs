@@ -10,7 +10,7 @@ use std::{
 };
 
 use osier_core::{Entry, TopicId, Verified};
-use osier_nostr::{Class, Commit, EventId, effects, moderation};
+use osier_nostr::{Class, Commit, Event, EventId, effects, moderation};
 use osier_store::{Lsn, Store, TopicNo};
 use parking_lot::Mutex;
 
@@ -33,8 +33,24 @@ pub(crate) struct Epoch {
 /// Bounded by the store's backlog.
 #[derive(Debug, Default)]
 pub(crate) struct Deferred {
-    pub(crate) ids: BTreeSet<EventId>,
+    pub(crate) events: BTreeMap<EventId, Event>,
+    /// The commit of the newest.
+    last: Option<Commit>,
     pub(crate) entries: BTreeMap<(TopicId, Lsn), Fresh>,
+}
+
+impl Deferred {
+    /// The events with these ids, and the commit up to which that list is complete. `None` if tables at the commit
+    /// `applied` have them all, because a later transaction may have deleted some.
+    pub(crate) fn look_up<'a>(
+        &self,
+        ids: impl Iterator<Item = &'a EventId>,
+        applied: Commit,
+    ) -> Option<(BTreeMap<EventId, Event>, Commit)> {
+        let last = self.last.filter(|last| *last > applied)?;
+        let found = ids.filter_map(|id| Some((*id, self.events.get(id)?.clone())));
+        Some((found.collect(), last))
+    }
 }
 
 impl EventDb {
@@ -108,8 +124,9 @@ impl EventDb {
             return;
         };
         let mut deferred = epoch.deferred.lock();
+        deferred.last = Some(commit);
         for LoggedEvent { event, position } in events {
-            deferred.ids.insert(event.id());
+            deferred.events.insert(event.id(), event.clone());
             let fresh = Fresh {
                 commit,
                 events: Vec::new(),

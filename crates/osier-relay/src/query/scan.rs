@@ -11,7 +11,7 @@ use std::{
 };
 
 use osier_nostr::{
-    CountAnswer, Event, Filter, Generation, Page, Prefix, Reason, ScanEnd,
+    CountAnswer, Event, Filter, Generation, Page, Prefix, Reason, ScanEnd, Seconds,
     nip::{
         nip17::Viewer,
         nip67::Gaps,
@@ -205,12 +205,13 @@ impl Reader {
     fn step(&self, handle: &ConnectionHandle, work: Work) -> Step {
         let now = self.clock.now().wall;
         match work {
-            Work::StartScan(mut pages, viewer) => {
+            Work::StartScan(pages, viewer) => {
                 // Checked first, so that the snapshot contains whatever made the topics complete,
                 // and all events of an import that has ended.
                 let synced = self.completion.lacks_nothing();
                 let is_importing = self.is_importing();
-                let view = self.index.view()?;
+                let (scan, search) = self.open(pages.clone(), &viewer, now)?;
+                let view = scan.view().clone();
                 let gaps = Gaps {
                     is_importing,
                     // Checked last, so that the groups are at least as new as the snapshot.
@@ -219,18 +220,6 @@ impl Reader {
                     // The connection sends those events, and adds this.
                     has_lost_ephemeral: false,
                 };
-                let mut search = None;
-                if let Some(index) = self.search_for(pages.iter().map(|page| &page.filter)) {
-                    let searches = pages.extract_if(.., |page| page.filter.search().is_some());
-                    search = Some(Box::new(Search::new(
-                        index,
-                        &view,
-                        searches.collect(),
-                        &viewer,
-                        now,
-                    )));
-                }
-                let scan = view.scan(pages, &viewer, now);
                 let cursor = Cursor {
                     search,
                     scan,
@@ -267,6 +256,22 @@ impl Reader {
             Work::NegCollect(collector, memory, frame) => self.collect(collector, memory, frame),
             Work::NegAnswer(session, frame) => Ok(Break(neg_answer(session, &frame))),
         }
+    }
+
+    /// The scan and the search of a request share one snapshot.
+    fn open(
+        &self,
+        mut pages: Vec<Page>,
+        viewer: &Viewer,
+        now: Seconds,
+    ) -> Result<(Scan, Option<Box<Search>>), EventDbError> {
+        let Some(index) = self.search_for(pages.iter().map(|page| &page.filter)) else {
+            return Ok((self.index.scan(pages, viewer, now)?, None));
+        };
+        let view = self.index.view()?;
+        let searches = pages.extract_if(.., |page| page.filter.search().is_some());
+        let search = Search::new(index, &view, searches.collect(), viewer, now);
+        Ok((view.scan(pages, viewer, now), Some(Box::new(search))))
     }
 
     fn is_importing(&self) -> bool {
@@ -365,7 +370,7 @@ fn scan_step(mut cursor: Box<Cursor>) -> Step {
             // events that the scan cannot see.
             synced: cursor.synced,
             gaps: cursor.gaps,
-            commit: cursor.scan.view().commit(),
+            commit: cursor.scan.commit(),
         }),
     };
     Ok(Break(Reply::Scan(events, next)))
