@@ -8,7 +8,7 @@ use osier_status::TopicPhase;
 use osier_sync::{Archived, retracted_beyond_cut};
 
 use crate::{
-    Error, Membership, Osier, Result, Space, Topic,
+    Error, Osier, Result, Space, Topic,
     page::{blocking, stored},
     pending::archives_in_reach,
 };
@@ -20,9 +20,9 @@ pub struct Leftover {
     /// The topic, or the space. A roster has an id of its own.
     pub id: TopicId,
     /// This node's pending and undelivered entries, and those of others that it had set aside. An owner or an archive
-    /// keeps the whole history, and so does a node whose archives may lack some of it.
+    /// keeps all that it held, and so does a node whose archives may lack some of it.
     pub entries: u64,
-    /// To join again, if the whole history of a topic outside a closed space is kept.
+    /// To join again, if all that it held of a topic outside a closed space is kept.
     pub ticket: Option<Ticket>,
     /// The space's recovery link, unless [`Space::forget_recovery_link`] had been called.
     pub recovery_link: Option<SpaceLink>,
@@ -114,19 +114,15 @@ impl Osier {
 }
 
 impl Topic {
-    /// The archives that, if they are alive, have all that was confirmed. `None` if some of it may be lost.
+    /// The archives that, if they are alive, have all that was confirmed. `None` if some of it may be lost, or if
+    /// this node cannot tell, as after its removal.
     async fn archives_relied_on(&self) -> Option<Vec<NodeId>> {
         let (info, detail) = self.info_with_completion().await.ok()?;
         let (state, detail) = (info.state?, detail?);
         if detail.lost_before.is_some() {
             return None;
         }
-        // No archive answers a removed device, so only a declared loss can count for it.
-        if let Ok(Some(log)) = self.roster_log()
-            && Membership::of(&log, self.inner.id()) == Membership::Removed
-        {
-            return Some(Vec::new());
-        }
+
         // A node without room never gets synced, and leaving must free its disk.
         let lacks_only_room = detail.refusal.is_some()
             && archives_in_reach(&state).all(|archive| archive.caveat.is_none());
@@ -147,8 +143,7 @@ impl Topic {
             self.is_owned() || self.role() == Role::Archive || archived == Archived::everything();
         if kept == Kept::Everything {
             archived = Archived::default();
-            // A cache answers only for what its user wrote (`LGT-17`).
-            keeps_log |= !self.inner.store()?.is_cache(self.id()).unwrap_or(false);
+            keeps_log = true;
         }
         let is_upgraded = self
             .roster_log()

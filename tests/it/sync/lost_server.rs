@@ -675,3 +675,44 @@ fn a_member_that_leaves_just_after_a_crash_keeps_the_last_copy() {
     member.ok(&["space", "join", &invite_of(&owner)]);
     wait_until("it has returned", || has(&owner, "the last copy"));
 }
+
+/// STO-231.
+#[test]
+fn a_light_member_that_leaves_keeps_what_only_its_cache_has() {
+    let club = Club::found();
+    let (author, light) = (club.admit(), light_member(&club.owner));
+    let published = author.ok(&["publish", TOPIC, "--text", "password"]);
+    wait_until("it has spread", || {
+        has(&light, "password") && has(&club.owner, "password")
+    });
+    let owner = club.owner.stop();
+    author.ok(&[
+        "retract",
+        TOPIC,
+        published.split_whitespace().last().unwrap(),
+    ]);
+    publish(&author, "last words");
+    wait_until("it is cached", || has(&light, "last words"));
+    drop((author, club.server));
+    light.ok(&["space", "leave", "club"]);
+
+    let owner = Node::start_in(owner);
+    let _next = replace_server(&owner);
+    light.ok(&["space", "join", &invite_of(&owner), "--role", "light"]);
+    wait_until("both have returned", || {
+        has(&owner, "last words") && !has(&owner, "password")
+    });
+}
+
+/// STO-231.
+#[test]
+fn a_member_that_has_quit_keeps_the_last_copy_when_it_leaves() {
+    let club = Club::found();
+    let member = club.admit();
+    publish(&member, "last words");
+    member.ok(&["space", "quit", "club"]);
+    drop(club);
+    let said = member.ok(&["space", "leave", "club"]);
+    assert!(!said.contains("gone"), "{said}");
+    assert!(files_have(&member.stop().path(), "last words"));
+}

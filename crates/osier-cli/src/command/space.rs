@@ -4,8 +4,8 @@ use std::fmt::Display;
 
 use osier::{SpaceLink, Writing};
 use osier_api::{
-    AddSpace, AddSpaceTopic, IncompleteTopic, Left, Space, SpaceMessage, SpaceStanding, SpaceState,
-    SpaceVerdict, SpaceVersion, Spaces, Topic,
+    AddSpace, AddSpaceTopic, IncompleteTopic, Left, Leftovers, Space, SpaceMessage, SpaceStanding,
+    SpaceState, SpaceVerdict, SpaceVersion, Spaces, Topic,
 };
 
 use super::{Context, closed, pending, topic, watch};
@@ -226,6 +226,15 @@ fn leave(context: &Context, space: &str, delete_history: bool) -> Result {
     let path = format!("{}?delete_history={delete_history}", path(space));
     let left: Left = node.delete(&path)?;
     pending::note_leftovers(context, &left);
+    // A topic that was not joined again yet still has its leftover. A node of an earlier release has none.
+    let earlier = node.get::<Leftovers>("/v1/leftovers");
+    if left.kept_entries == 0
+        && earlier.is_ok_and(|listed| listed.leftovers.iter().any(|kept| kept.entries > 0))
+    {
+        context.out.note(
+            "what an earlier leave has kept stays on this node; `osier topic leftovers` lists it",
+        );
+    }
     let name = one_line(&left.name);
     let text = format!(
         "left space {name}, and each of its topics that no other space lists; their history is {}",
