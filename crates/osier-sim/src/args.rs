@@ -28,6 +28,9 @@ pub(crate) struct Args {
     /// Check determinism on every seed instead of one in 25.
     #[arg(long)]
     pub(crate) twice: bool,
+    /// Print the hash of each seed's trace, to show that a change has kept the behaviour.
+    #[arg(long, conflicts_with_all = ["trace", "twice", "storage", "groups"])]
+    pub(crate) digest: bool,
     /// Minimise a failure and print its replay command.
     #[arg(long)]
     pub(crate) shrink: bool,

@@ -146,6 +146,11 @@ fn run_one(args: &Args, seed: u64, knobs: &Knobs) -> Outcome {
         groups::run(seed, None, trace_mode(args))
     } else if args.trace {
         run_knobs(seed, knobs, TraceMode::Print)
+    } else if args.digest {
+        let outcome = run_knobs(seed, knobs, TraceMode::Hash);
+        let (lines, hash) = outcome.digest;
+        println!("seed {seed}: {lines} lines, {}", blake3::Hash::from(hash));
+        outcome
     } else if seed.is_multiple_of(TWICE_EVERY) || args.twice {
         run_twice(seed, knobs)
     } else {
