@@ -73,7 +73,7 @@ fn binding(connection: &iroh::endpoint::Connection) -> Result<[u8; 32], String> 
     let mut binding = [0; 32];
     connection
         .export_keying_material(&mut binding, BINDING_LABEL, b"")
-        .map_err(|error| format!("cannot export keying material from the connection: {error:?}"))?;
+        .map_err(|_| "cannot export keying material from the connection".to_owned())?;
     Ok(binding)
 }
 

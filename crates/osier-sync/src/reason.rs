@@ -6,7 +6,7 @@ use chrono::{DateTime, SecondsFormat};
 use osier_core::{Completeness, NodeId, Timestamp};
 use osier_policy::{CutReason, Lack, RefuseReason};
 use osier_roster::{Halt, Refusal};
-use osier_session::{BucketFault, CutReason as Cut, WIRE_VERSION_1};
+use osier_session::{BucketFault, CutReason as Cut, FailureReason, WIRE_VERSION_1};
 use osier_status::RosterError;
 
 use crate::proof::Drained;
@@ -128,6 +128,20 @@ pub(crate) fn time(at: Timestamp) -> String {
         || format!("{} ms after 1970", at.as_millis()),
         |utc| utc.to_rfc3339_opts(SecondsFormat::Secs, true),
     )
+}
+
+/// Why a provider has ended a session that it had granted.
+pub(crate) const fn failed(reason: FailureReason) -> &'static str {
+    match reason {
+        FailureReason::Truncated => "it has pruned the requested history",
+        FailureReason::TokenUnserviceable => "it cannot resume the last session",
+        FailureReason::Overloaded { .. } => refused(RefuseReason::Overloaded),
+        FailureReason::NotProvider => "it no longer serves this topic",
+        FailureReason::Restarting => refused(RefuseReason::Restarting),
+        FailureReason::StoreError => refused(RefuseReason::StoreError),
+        FailureReason::Cancelled => "the session was cancelled",
+        FailureReason::ClientFault => "it says that this node has violated the protocol",
+    }
 }
 
 pub(crate) const fn refused(reason: RefuseReason) -> &'static str {

@@ -240,7 +240,7 @@ fn a_token_from_before_a_rollback_is_not_taken_for_a_damaged_store() {
     no_violation(&world);
     assert_eq!(phase(&world, 1), Some(TopicPhase::Synced));
     let events = format!("{:?}", world.events(1, 0));
-    assert!(!events.contains("StoreError"), "{events}");
+    assert!(!events.contains("cannot read its store"), "{events}");
 }
 
 /// `STO-212`: the archive took entries while the owner was off, and its backup lacks the topic.

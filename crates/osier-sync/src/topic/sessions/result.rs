@@ -458,7 +458,7 @@ fn refused(kind: RefuseReason, wait_ms: u64) -> SessionResult {
 }
 
 fn failed(failure: FailureReason) -> SessionResult {
-    let reason = format!("{failure:?}");
+    let reason = reason::failed(failure).to_owned();
     let degraded = DegradedReason::Failed { reason };
     let (kind, wait_ms) = match failure {
         FailureReason::Overloaded { retry_after_ms } => (RefuseReason::Overloaded, retry_after_ms),
