@@ -48,6 +48,8 @@ const MINUTE_MS: u64 = 60_000;
 pub(super) struct Timelines {
     /// The driver limits their number.
     open: BTreeMap<TimelineId, Timeline>,
+    /// Whether a handler has taken timelines out of `open`.
+    are_lent: bool,
     /// The connected providers whose release has no excerpts.
     older_releases: BTreeSet<NodeId>,
     /// The connected providers whose release has excerpts, but no subscriptions.
@@ -120,6 +122,7 @@ impl Topic {
             return self.end_unused_subscriptions(cx);
         }
         let mut open = std::mem::take(&mut self.timelines.open);
+        self.timelines.are_lent = !open.is_empty();
         let mut deadlines = vec![no_provider_at(self.completion.waiting_since)];
         for (id, timeline) in &mut open {
             if timeline.was_proven() {
@@ -140,6 +143,7 @@ impl Topic {
             }
         }
         self.timelines.open = open;
+        self.timelines.are_lent = false;
         self.end_unused_subscriptions(cx);
         let subscriptions = self.timelines.subscriptions.values();
         deadlines.extend(subscriptions.filter_map(Subscription::overdue_at));
@@ -256,7 +260,7 @@ fn is_proven(state: &TimelineState) -> bool {
 
 impl Timelines {
     pub(super) fn is_any_open(&self) -> bool {
-        !self.open.is_empty()
+        !self.open.is_empty() || self.are_lent
     }
 
     /// Drops all that a provider has sent.

@@ -234,6 +234,7 @@ impl Topic {
         cx: &mut Context<'_>,
     ) {
         let mut open = std::mem::take(&mut self.timelines.open);
+        self.timelines.are_lent = !open.is_empty();
         for timeline in open.values_mut() {
             if let Some(inquiry) = timeline.inquiries.get_mut(&node)
                 && (inquiry.request.as_ref()).is_some_and(|request| request.key == key)
@@ -243,6 +244,7 @@ impl Topic {
             }
         }
         self.timelines.open = open;
+        self.timelines.are_lent = false;
     }
 
     fn on_inquiry_event(
