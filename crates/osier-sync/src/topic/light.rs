@@ -145,6 +145,9 @@ impl Topic {
         };
         light.outbox.cancel(cx);
         self.offers.note_cache_ended();
+        let is_archive = self.role == osier_core::Role::Archive || self.is_archive(cx.me);
+        self.comparisons = super::Comparisons::new(cx.now);
+        self.trickle = super::Trickle::new(cx.now, is_archive, cx.random_u64());
         cx.budget.remove(cx.topic);
         self.timelines.unsubscribe_all(cx);
         for node in self.peers_where(|_, _| true) {

@@ -197,7 +197,7 @@ impl Topic {
                 let last = known.exchanged.max(known.asked);
                 Some((last.after(limit::CHECKPOINT_EXCHANGE_EVERY), ours))
             }
-            ResyncReason::Differs if self.is_light() => None,
+            ResyncReason::Differs | ResyncReason::Stale if self.is_light() => None,
             ResyncReason::Differs => {
                 let theirs = peer.proof()?.evidence.state();
                 let from = known.may_probe_from((theirs, ours), limit::DIVERGENCE_GAP)?;
