@@ -63,7 +63,15 @@ pub fn load(
     if ticket.closed_space() == Some(topic) {
         roster = stored_roster(store, topic)?;
     }
+    let mut has_unjudged = false;
+    if ticket.closed_space().is_none() && ticket.writing() == Writing::Granted {
+        let authors = view.quarantined_authors().map_err(LoadError::Unusable)?;
+        has_unjudged = authors
+            .iter()
+            .any(|author| *author != me && access.grant(*author).is_none());
+    }
     Ok(TopicSetup {
+        has_unjudged,
         roster,
         heads,
         missing_text: view.missing_text().map_err(LoadError::Unusable)?,

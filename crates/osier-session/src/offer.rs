@@ -24,7 +24,9 @@ pub use self::{client::OfferClient, provider::OfferProvider};
 pub enum OfferScope {
     /// The entries in quarantine whose author has a cut.
     SetAside,
-    /// Those, and the text that the sequencer lacks.
+    /// Those, and the others in quarantine but its own. A cache does not hear whose grant has ended.
+    Unjudged,
+    /// Those with a cut, and the text that the sequencer lacks.
     Text,
     /// All that and its log, because it was the sequencer.
     Everything,

@@ -109,6 +109,7 @@ impl MemoryNode {
             heads: view.heads(None, usize::MAX).expect("memory can be read"),
             missing_text: MissingText::default(),
             own_bucket: None,
+            has_unjudged: false,
         })));
     }
 

@@ -218,6 +218,8 @@ pub struct TopicSetup {
     /// The node's own last entry.
     pub own_tip: Option<(Seq, EntryHash)>,
     pub notes: TopicNotes,
+    /// Whether a granted topic has entries in quarantine of other authors that are not known to be revoked.
+    pub has_unjudged: bool,
     pub forks: Forks,
     /// All tips, or none if there are more authors than a checkpoint can list.
     pub heads: Vec<Head>,

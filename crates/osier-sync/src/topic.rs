@@ -241,7 +241,7 @@ impl Topic {
             access: setup.access,
             closed,
             own,
-            offers: Offers::new(setup.notes.has_set_aside),
+            offers: Offers::new(setup.notes.has_set_aside, setup.has_unjudged),
             reviews: Reviews::default(),
             pending: Pending::new(is_evictable),
             keys,

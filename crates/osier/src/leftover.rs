@@ -243,12 +243,14 @@ fn last_copies(
 ) -> std::result::Result<Vec<WireEntry>, ViewError> {
     let mut entries = Vec::new();
     for author in view.quarantined_authors()? {
-        let has_cut = view.revoked(&author)?.is_some();
+        // A node that lacks part of the history may lack the author's grant or revocation.
+        let may_count =
+            keeps_log || !view.summary().coverage.is_complete() || view.revoked(&author)?.is_some();
         for place in view.quarantined_chain(&author, Seq::FIRST)? {
             let is_kept = if author == me {
                 !archived.contains(place.seq)
             } else {
-                has_cut
+                may_count
             };
             if is_kept {
                 entries.extend(view.quarantined_entry(&place)?);

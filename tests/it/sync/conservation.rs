@@ -413,3 +413,36 @@ fn a_move_with_a_wrong_link_makes_no_archive() {
     assert_eq!(roster(&club.owner), before);
     assert!(!target.ok(&["space", "ls"]).contains("club"));
 }
+
+/// STO-231, ENT-242. The cache has the message, but not its author's grant.
+#[test]
+fn a_cache_that_was_left_brings_back_a_message_of_a_writer_revoked_since() {
+    for role in ["light", "peer"] {
+        let (owner, writer) = granted_topic();
+        owner.publish_lines(TOPIC, &lines("later", 1_200));
+        let writer_id = writer.id();
+        let mut away = None;
+        let owner = restored(owner, |owner| {
+            publish(&writer, "last words");
+            until_delivered(&writer);
+            drop(writer);
+            let keeper = Node::joined(&Program::present(), &owner.ticket(TOPIC), "light");
+            wait_until("it is cached", || has(&keeper, "last words"));
+            away = Some(keeper.stop());
+        });
+        let keeper = away.unwrap();
+        ok(&keeper.path(), &["topic", "leave", TOPIC]);
+        owner.ok(&["topic", "declare-complete", TOPIC, "--yes"]);
+        owner.ok(&["revoke", TOPIC, &writer_id]);
+
+        let keeper = Node::start_in(keeper);
+        keeper.ok(&["topic", "join", &owner.ticket(TOPIC), "--role", role]);
+        owner.until_state(TOPIC, |state| state["set_aside"][0]["entries"] == 1);
+        let keeper = keeper.stop();
+        ok(&keeper.path(), &["topic", "leave", TOPIC]);
+        assert!(files_have(
+            &Node::start_in(keeper).stop().path(),
+            "last words"
+        ));
+    }
+}

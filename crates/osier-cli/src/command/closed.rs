@@ -239,7 +239,9 @@ fn outcome(space: &str, change: &Change, devices: &[Hex], roster: &Roster) -> St
             )
         }
         Action::Quit => {
-            format!("you are no longer in {space}; `osier space leave` deletes its history here")
+            format!(
+                "you are no longer in {space}; `osier space leave --delete-history` deletes its history here"
+            )
         }
         Action::CloseInvite => format!("closed the invite to {space}"),
         Action::AddReader => format!("{member} reads {topic}"),

@@ -41,6 +41,11 @@ impl OfferClient {
         for author in view.quarantined_authors()? {
             let is_offered = match scope {
                 OfferScope::Kept(me) => author == me,
+                OfferScope::Unjudged => view
+                    .revoked(&author)?
+                    .map_or(author != config.me, |revoked| {
+                        revoked.discarded_at.is_none()
+                    }),
                 OfferScope::SetAside | OfferScope::Text | OfferScope::Everything => view
                     .revoked(&author)?
                     .is_some_and(|revoked| revoked.discarded_at.is_none()),

@@ -23,6 +23,7 @@ use crate::{
 pub(super) struct Offers {
     /// How often entries were set aside. Those from before the start count as once.
     changes: u64,
+    has_unjudged: bool,
     /// One runs at a time.
     running: Option<(SessionKey, Occasion)>,
     was_cache: bool,
@@ -75,9 +76,10 @@ impl Disputes {
 }
 
 impl Offers {
-    pub(super) fn new(has_set_aside: bool) -> Self {
+    pub(super) fn new(has_set_aside: bool, has_unjudged: bool) -> Self {
         Self {
-            changes: has_set_aside.into(),
+            changes: (has_set_aside || has_unjudged).into(),
+            has_unjudged,
             running: None,
             was_cache: false,
             of_cuts: Attempts::default(),
@@ -95,7 +97,10 @@ impl Offers {
 
     const fn attempts(&mut self, scope: OfferScope) -> &mut Attempts {
         match scope {
-            OfferScope::SetAside | OfferScope::Text | OfferScope::Everything => &mut self.of_cuts,
+            OfferScope::Unjudged
+            | OfferScope::SetAside
+            | OfferScope::Text
+            | OfferScope::Everything => &mut self.of_cuts,
             OfferScope::Kept(_) => &mut self.of_kept,
         }
     }
@@ -138,6 +143,9 @@ impl Topic {
     fn occasion_of_cuts(&self, me: NodeId) -> Option<Occasion> {
         let (collector, scope, term) = match &self.closed {
             Some(closed) => closed.wanted_offer(me)?,
+            None if self.offers.has_unjudged && self.is_light() => {
+                (self.ticket.owner(), OfferScope::Unjudged, None)
+            }
             None if self.revokes(self.ticket.owner()) => {
                 (self.ticket.owner(), OfferScope::SetAside, None)
             }

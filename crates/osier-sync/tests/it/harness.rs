@@ -77,6 +77,7 @@ pub(crate) fn setup(owner: u64, role: Role) -> TopicSetup {
         heads: Vec::new(),
         missing_text: osier_session::MissingText::default(),
         own_bucket: None,
+        has_unjudged: false,
     }
 }
 
