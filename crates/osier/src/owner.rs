@@ -34,7 +34,7 @@ impl Topic {
     /// complete while the owner is away. Members ask nodes of a lower `rank` first.
     ///
     /// A grant does not change the role in which the node runs. An archive must also join with
-    /// [`Osier::join_as`](crate::Osier::join_as). For a node that should only write, use
+    /// [`JoinOptions::role`](crate::JoinOptions::role). For a node that should only write, use
     /// [`Topic::grant_writer`]. On a space's control topic, this is [`Space::grant`](crate::Space::grant).
     ///
     /// ```

@@ -13,6 +13,7 @@ impl Osier {
     ///
     /// # Errors
     /// As [`Osier::join`].
+    #[doc(hidden)]
     pub async fn join_using_relay(&self, ticket: &Ticket, role: Option<Role>) -> Result<Topic> {
         self.join_with(ticket, JoinOptions::of(role.map(JoinRole::Replica), true))
             .await
@@ -22,6 +23,7 @@ impl Osier {
     ///
     /// # Errors
     /// As [`Osier::join_space_as`].
+    #[doc(hidden)]
     pub async fn join_space_using_relay(
         &self,
         ticket: &Ticket,

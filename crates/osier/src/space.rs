@@ -46,7 +46,7 @@ use crate::{
 /// join each listed topic while [`Space::watch`] or [`Space::follow`] runs. Call one of them again
 /// after a restart, for each of [`Osier::spaces`].
 ///
-/// The owner's grants ([`Space::grant`]) and a node's role ([`Osier::join_space_as`]) apply to all
+/// The owner's grants ([`Space::grant`]) and a node's role ([`Osier::join_space_with`]) apply to all
 /// topics of the space, and [`Space::watch_messages`] follows them all in one stream.
 ///
 /// ```

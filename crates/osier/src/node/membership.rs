@@ -142,6 +142,7 @@ impl Osier {
     ///
     /// # Errors
     /// If the store cannot be written.
+    #[doc(hidden)]
     pub async fn join_as(&self, ticket: &Ticket, role: Role) -> Result<Topic> {
         self.join_with(ticket, JoinOptions::new().role(role)).await
     }

@@ -80,7 +80,8 @@ impl Space {
     /// let space = node.create_space("our club").await?;
     ///
     /// // On a machine that is always on.
-    /// let served = server.join_space_as(&space.ticket()?, Role::Archive).await?;
+    /// let as_archive = osier::JoinOptions::new().role(Role::Archive);
+    /// let served = server.join_space_with(&space.ticket()?, as_archive).await?;
     /// served.follow().await?;
     ///
     /// space.grant(server.id(), Rank::new(10), Role::Archive).await?;

@@ -39,6 +39,7 @@ impl Osier {
     ///
     /// # Errors
     /// If the store cannot be written. A second call goes on where the first has failed.
+    #[doc(hidden)]
     pub async fn join_space_as(&self, ticket: &Ticket, role: Role) -> Result<Space> {
         self.join_space_with(ticket, JoinOptions::new().role(role))
             .await
