@@ -40,14 +40,13 @@ use crate::{
     fault::{Fault, Incompatible, Violation},
     intake::Intake,
     liveness::Moved,
-    marker::FailureReason,
     message::{Alive, Hello, HelloAck, Message, Mode, Phase, Received, Refuse, Verdict},
     output::{ClientEnd, SessionOutput},
     peer_address::PeerAddress,
     proof,
     replay::{ReplayNext, ReplayStep, Survey},
-    session::Session,
-    version::{SUPPORTED, WIRE_VERSION_SURVEY},
+    session::{Interruption, Session},
+    version::{CAPABILITY_ALL_TIPS, SUPPORTED},
     window,
 };
 
@@ -94,7 +93,7 @@ impl ClientConfig {
     /// Checks the provider's version and its proof of membership (`SES-2`).
     pub(crate) fn check_ack(&self, ack: &HelloAck, is_survey: bool) -> Result<(), Fault> {
         let was_offered =
-            SUPPORTED.contains(&ack.version) || is_survey && ack.version == WIRE_VERSION_SURVEY;
+            SUPPORTED.contains(&ack.version) || is_survey && ack.version == CAPABILITY_ALL_TIPS;
         if !was_offered {
             return Err(Incompatible::WireVersion(ack.version).into());
         }
@@ -214,7 +213,7 @@ impl ClientSession {
         let stated = replay.map_or(view.summary(), |step| step.stated(view.summary()));
         let mut hello = config.request(stated);
         if matches!(replay, Some(ReplayStep::Survey(_))) {
-            hello.versions.insert(0, WIRE_VERSION_SURVEY);
+            hello.versions.insert(0, CAPABILITY_ALL_TIPS);
         }
         let mut session = Self {
             config,
@@ -443,6 +442,25 @@ impl ClientSession {
             ClientState::Asked | ClientState::Over => 0,
         }
     }
+
+    fn on_closed(&mut self, now: Instant) {
+        match &mut self.state {
+            ClientState::Asked | ClientState::Tail(_) | ClientState::Over => {
+                self.abort(ClientEnd::Lost);
+            }
+            ClientState::Granted(granted) => {
+                granted.remote.closed = true;
+                let is_parked = granted.parked.is_some();
+                if let Err(fault) = self.flush(now) {
+                    return self.fail(fault, now);
+                }
+                if !is_parked {
+                    return self.end(ClientEnd::Lost);
+                }
+                self.advance(now);
+            }
+        }
+    }
 }
 
 /// Rejects a mode or window that contradicts the two summaries (`SES-5`).
@@ -544,31 +562,12 @@ impl Session for ClientSession {
         self.advance(now);
     }
 
-    fn stream_closed(&mut self, now: Instant) {
-        match &mut self.state {
-            ClientState::Asked | ClientState::Tail(_) | ClientState::Over => {
-                self.abort(ClientEnd::Lost);
-            }
-            ClientState::Granted(granted) => {
-                granted.remote.closed = true;
-                let is_parked = granted.parked.is_some();
-                if let Err(fault) = self.flush(now) {
-                    return self.fail(fault, now);
-                }
-                if !is_parked {
-                    return self.end(ClientEnd::Lost);
-                }
-                self.advance(now);
-            }
+    fn interrupt(&mut self, why: Interruption, now: Instant) {
+        match why {
+            Interruption::Closed => self.on_closed(now),
+            Interruption::Fault(fault) => self.fail(fault, now),
+            Interruption::Silent | Interruption::Cancelled(_) => self.abort(why.into()),
         }
-    }
-
-    fn fault(&mut self, fault: Fault, now: Instant) {
-        self.fail(fault, now);
-    }
-
-    fn cancel(&mut self, reason: FailureReason, _now: Instant) {
-        self.abort(ClientEnd::Failed(reason));
     }
 
     fn on_time(&mut self, now: Instant) {

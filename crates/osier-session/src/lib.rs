@@ -21,7 +21,7 @@
 //!   |----------------------------------------->|
 //! ```
 //!
-//! [`ClientSession`] and [`ProviderSession`] are driven through [`Session`]. They read the store
+//! Each [`RequestKind`] has machines of its own. All are driven through [`Session`]. They read the store
 //! through [`View`]; the driver supplies time and random ids, and does all writing.
 //!
 //! | modules | contents |
@@ -41,10 +41,11 @@
 //! | `bucket` | the marker in a bucket, and its verification |
 //! | `heads`, `window` | finding the difference |
 //! | `transfer`, `intake` | sending and receiving entries |
-//! | `proof`, `liveness`, `limit` | membership proofs, timeouts and bounds |
+//! | `proof`, `binding`, `liveness`, `limit` | membership proofs, whose answer a marker is, timeouts and bounds |
 //! | `gossip`, `watermark` | gossip messages |
 //! | `testing` | an in-memory store and session pair (feature `testing`) |
 
+mod binding;
 mod bucket;
 mod channel;
 mod checkpoints;
@@ -127,7 +128,7 @@ pub use refresh::{
 pub use replay::{Keep, ReplayNext, ReplayStep, SurveyRequest};
 pub use roster::{RosterOrder, RosterPart, RosterStream};
 pub use runs::RunSession;
-pub use session::Session;
+pub use session::{Interruption, Session};
 pub use slice::{SliceSession, Span};
 pub use subscription::{
     Advance, Appended, Interest, Listing, LogEnd, LogPrefix, Notice, SubscriptionClient,
@@ -137,8 +138,6 @@ pub use token::{ResumePoint, TokenSeal};
 pub use unread::{ReadMark, ReadMarkTextInvalid, UnreadCount, UnreadQuery};
 pub use value::{Labelled, Lookup, Subjects, ValueQuery, ValueSet, withheld_labels};
 pub use version::{
-    WIRE_VERSION, WIRE_VERSION_1, WIRE_VERSION_2, WIRE_VERSION_AUDIT, WIRE_VERSION_EXCERPT,
-    WIRE_VERSION_OFFER, WIRE_VERSION_QUERY, WIRE_VERSION_REFRESH, WIRE_VERSION_ROSTER,
-    WIRE_VERSION_RUNS, WIRE_VERSION_SUBSCRIPTION,
+    CAPABILITY_AUDIT, RequestKind, WIRE_NUMBER_MAX, WIRE_VERSION, WIRE_VERSION_1, WIRE_VERSION_2,
 };
 pub use watermark::Watermark;

@@ -19,10 +19,7 @@ use crate::{
     refresh::{ChainSpan, Receipt, Refresh, RefreshMarker, SpanContent},
     roster::RosterPart,
     subscription::{Listing, Notice, Update},
-    version::{
-        STORE_RETRY_AFTER_MS, WIRE_VERSION_EXCERPT, WIRE_VERSION_OFFER, WIRE_VERSION_QUERY,
-        WIRE_VERSION_REFRESH, WIRE_VERSION_ROSTER, WIRE_VERSION_RUNS, WIRE_VERSION_SUBSCRIPTION,
-    },
+    version::{RequestKind, STORE_RETRY_AFTER_MS},
 };
 
 /// A message on a session's stream. Each variant names its sender.
@@ -125,49 +122,9 @@ pub struct Hello {
 }
 
 impl Hello {
-    /// Whether an [`Extent`] or a [`Query`] follows, and the client wants no session (`TML-2`).
-    pub fn asks_for_excerpt(&self) -> bool {
-        self.versions == [WIRE_VERSION_EXCERPT] || self.asks_query()
-    }
-
-    /// Whether it is a [`Query`] (`VAL-8`).
-    pub fn asks_query(&self) -> bool {
-        self.versions == [WIRE_VERSION_QUERY]
-    }
-
-    /// The same for a [`RunQuery`] (`SES-33`).
-    pub fn asks_for_runs(&self) -> bool {
-        self.versions == [WIRE_VERSION_RUNS]
-    }
-
-    /// The same for a subscription (`TML-13`).
-    pub fn asks_for_subscription(&self) -> bool {
-        self.versions == [WIRE_VERSION_SUBSCRIPTION]
-    }
-
-    /// The same for a refresh or a delivery (`LGT-5`).
-    pub fn asks_for_refresh(&self) -> bool {
-        self.versions == [WIRE_VERSION_REFRESH]
-    }
-
-    /// The same for a roster stream (`CLO-5`).
-    pub fn asks_for_roster(&self) -> bool {
-        self.versions == [WIRE_VERSION_ROSTER]
-    }
-
-    /// The same for an offer (`CLO-15`).
-    pub fn makes_offer(&self) -> bool {
-        self.versions == [WIRE_VERSION_OFFER]
-    }
-
-    /// Whether it asks for none of those.
-    pub fn asks_for_session(&self) -> bool {
-        !self.asks_for_excerpt()
-            && !self.asks_for_runs()
-            && !self.asks_for_subscription()
-            && !self.asks_for_refresh()
-            && !self.asks_for_roster()
-            && !self.makes_offer()
+    /// `None` if it asks for a session.
+    pub fn kind(&self) -> Option<RequestKind> {
+        RequestKind::offered_in(&self.versions)
     }
 }
 

@@ -46,7 +46,7 @@ use crate::{
     output::{ProviderEnd, SessionOutput, Started},
     peer_address::PeerAddress,
     proof,
-    session::Session,
+    session::{Interruption, Session},
     token::TokenSeal,
     transfer::Tally,
     version,
@@ -496,23 +496,21 @@ impl Session for ProviderSession {
         }
     }
 
-    fn stream_closed(&mut self, now: Instant) {
-        self.channel.liveness.on_received(now);
-        if !self.over && self.received.is_none_or(|_| self.uploads.is_open()) {
-            self.end(ProviderEnd::Lost);
-        }
-    }
-
-    fn fault(&mut self, fault: Fault, now: Instant) {
-        if !self.over {
-            self.fail(fault, now);
-        }
-    }
-
-    fn cancel(&mut self, reason: FailureReason, now: Instant) {
-        if !self.over {
-            self.send_failed(reason, now);
-            self.end(ProviderEnd::Failed(reason));
+    fn interrupt(&mut self, why: Interruption, now: Instant) {
+        match why {
+            _ if self.over => {}
+            Interruption::Closed => {
+                self.channel.liveness.on_received(now);
+                if self.received.is_none_or(|_| self.uploads.is_open()) {
+                    self.end(ProviderEnd::Lost);
+                }
+            }
+            Interruption::Fault(fault) => self.fail(fault, now),
+            Interruption::Cancelled(reason) => {
+                self.send_failed(reason, now);
+                self.end(ProviderEnd::Failed(reason));
+            }
+            Interruption::Silent => self.end(ProviderEnd::Silent),
         }
     }
 

@@ -36,12 +36,11 @@ use crate::{
         ROSTER_PART_BYTES_MAX, TOKEN_BYTES_MAX,
     },
     liveness::Moved,
-    marker::FailureReason,
     message::{Hello, Message, Refuse},
     output::{ClientEnd, ProviderEnd, SessionOutput},
     provider::ProviderConfig,
-    session::Session,
-    version::WIRE_VERSION_ROSTER,
+    session::{Interruption, Session},
+    version::RequestKind,
 };
 
 const WHAT: &str = "roster message";
@@ -108,7 +107,7 @@ impl RosterStream {
     /// Queues the whole request, so that the records come after one round trip.
     pub fn open(config: &ClientConfig, order: RosterOrder) -> Self {
         let mut hello = Hello {
-            versions: vec![WIRE_VERSION_ROSTER],
+            versions: vec![RequestKind::Roster.number()],
             ..config.request(Summary::empty())
         };
         let sign = |link| Token(Exchange::Link(LinkProof::sign(link, hello.proof)).to_bytes());
@@ -293,19 +292,12 @@ impl Session for RosterStream {
         self.waiting = self.waiting.saturating_sub(1);
     }
 
-    fn stream_closed(&mut self, _now: Instant) {
-        self.end(ClientEnd::Lost, ProviderEnd::Answered);
+    fn interrupt(&mut self, why: Interruption, _now: Instant) {
+        match why {
+            Interruption::Closed => self.end(ClientEnd::Lost, ProviderEnd::Answered),
+            why => self.end(why.clone().into(), why.into()),
+        }
     }
-
-    fn fault(&mut self, fault: Fault, _now: Instant) {
-        self.end(ClientEnd::Fault(fault.clone()), ProviderEnd::Fault(fault));
-    }
-
-    fn cancel(&mut self, reason: FailureReason, _now: Instant) {
-        self.end(ClientEnd::Failed(reason), ProviderEnd::Failed(reason));
-    }
-
-    fn on_time(&mut self, _now: Instant) {}
 
     fn deadline(&self) -> Option<Instant> {
         None

@@ -20,12 +20,11 @@ use crate::{
     client::ClientConfig,
     fault::{Fault, Violation},
     liveness::Moved,
-    marker::FailureReason,
     message::{Hello, Message, Refuse, RefuseReason},
     output::{ClientEnd, ProviderEnd, SessionOutput},
     provider::ProviderConfig,
-    session::Session,
-    version::WIRE_VERSION_RUNS,
+    session::{Interruption, Session},
+    version::RequestKind,
 };
 
 /// Either side of the request. A client ends with [`ClientEnd::Runs`].
@@ -48,12 +47,12 @@ impl RunSession {
     /// Queues the whole request, so that it takes one round trip.
     pub fn ask(config: ClientConfig, query: RunQuery, now: Instant) -> Self {
         let hello = Hello {
-            versions: vec![WIRE_VERSION_RUNS],
+            versions: vec![RequestKind::Runs.number()],
             ..config.request(Summary::empty())
         };
         let mut channel = Channel::new(now);
         channel.send(Message::Hello(hello), now);
-        channel.send_checkpoints(config.checkpoints, WIRE_VERSION_RUNS, now);
+        channel.send_checkpoints(config.checkpoints, RequestKind::Runs.number(), now);
         channel.send(Message::RunQuery(query), now);
         let state = State::Asking(config.request);
         Self { state, channel }
@@ -84,7 +83,7 @@ impl RunSession {
                 check_count(query.runs.len())?;
                 let (vector, checkpoints) = &mut **prepared;
                 self.channel
-                    .send_checkpoints(checkpoints.take(), WIRE_VERSION_RUNS, now);
+                    .send_checkpoints(checkpoints.take(), RequestKind::Runs.number(), now);
                 self.channel.send(Message::Runs(vector.answer(&query)), now);
                 self.state = State::Answered;
             }
@@ -101,17 +100,6 @@ impl RunSession {
             (_, other) => return Err(Fault::unexpected(other.name(), "exchanging runs")),
         }
         Ok(())
-    }
-
-    /// Ends with the result that fits this side.
-    fn end(&mut self, as_client: ClientEnd, as_provider: ProviderEnd) {
-        match self.state {
-            State::Asking(_) => self.finish(SessionOutput::ClientEnded(as_client)),
-            State::Listening(_) => self.finish(SessionOutput::ProviderEnded(as_provider)),
-            // A normal end lets the last bytes arrive.
-            State::Answered => self.finish(SessionOutput::ProviderEnded(ProviderEnd::Answered)),
-            State::Over => {}
-        }
     }
 
     fn finish(&mut self, end: SessionOutput) {
@@ -139,23 +127,13 @@ impl Session for RunSession {
         self.channel.liveness.on_bytes(bytes, now);
     }
 
-    fn durable(&mut self, _batch: u64, _ok: bool, _now: Instant) {}
-
-    fn stream_closed(&mut self, _now: Instant) {
-        self.end(ClientEnd::Lost, ProviderEnd::Lost);
-    }
-
-    fn fault(&mut self, fault: Fault, _now: Instant) {
-        self.end(ClientEnd::Fault(fault.clone()), ProviderEnd::Fault(fault));
-    }
-
-    fn cancel(&mut self, reason: FailureReason, _now: Instant) {
-        self.end(ClientEnd::Failed(reason), ProviderEnd::Failed(reason));
-    }
-
-    fn on_time(&mut self, now: Instant) {
-        if self.deadline().is_some_and(|deadline| now >= deadline) {
-            self.end(ClientEnd::Silent, ProviderEnd::Silent);
+    fn interrupt(&mut self, why: Interruption, _now: Instant) {
+        match self.state {
+            State::Asking(_) => self.finish(SessionOutput::ClientEnded(why.into())),
+            State::Listening(_) => self.finish(SessionOutput::ProviderEnded(why.into())),
+            // A normal end lets the last bytes arrive.
+            State::Answered => self.finish(SessionOutput::ProviderEnded(ProviderEnd::Answered)),
+            State::Over => {}
         }
     }
 
@@ -169,10 +147,6 @@ impl Session for RunSession {
 
     fn has_output(&self) -> bool {
         !self.channel.is_empty()
-    }
-
-    fn wants_input(&self) -> bool {
-        !self.is_over()
     }
 
     fn is_over(&self) -> bool {

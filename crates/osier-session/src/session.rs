@@ -9,7 +9,7 @@ use crate::{
     liveness::Moved,
     marker::FailureReason,
     message::Message,
-    output::SessionOutput,
+    output::{ClientEnd, ProviderEnd, SessionOutput},
     subscription::{Advance, Notice},
 };
 
@@ -59,19 +59,32 @@ pub trait Session {
     }
 
     /// Reports whether an `Ingest` batch was stored.
-    fn durable(&mut self, batch: u64, ok: bool, now: Instant);
+    fn durable(&mut self, _batch: u64, _ok: bool, _now: Instant) {}
+
+    /// Handles each way in which a stream can end before its exchange does. The next four methods lead here.
+    fn interrupt(&mut self, why: Interruption, now: Instant);
 
     /// The peer will send nothing more: its side of the stream ended or was reset.
-    fn stream_closed(&mut self, now: Instant);
+    fn stream_closed(&mut self, now: Instant) {
+        self.interrupt(Interruption::Closed, now);
+    }
 
     /// Reports a framing error or a local failure.
-    fn fault(&mut self, fault: Fault, now: Instant);
+    fn fault(&mut self, fault: Fault, now: Instant) {
+        self.interrupt(Interruption::Fault(fault), now);
+    }
 
     /// Ends the session from this side.
-    fn cancel(&mut self, reason: FailureReason, now: Instant);
+    fn cancel(&mut self, reason: FailureReason, now: Instant) {
+        self.interrupt(Interruption::Cancelled(reason), now);
+    }
 
     /// Fires timers. Harmless when none is due.
-    fn on_time(&mut self, now: Instant);
+    fn on_time(&mut self, now: Instant) {
+        if self.deadline().is_some_and(|deadline| now >= deadline) {
+            self.interrupt(Interruption::Silent, now);
+        }
+    }
 
     /// When [`Session::on_time`] is next needed; none after the end.
     fn deadline(&self) -> Option<Instant>;
@@ -87,8 +100,41 @@ pub trait Session {
     }
 
     /// Whether the stream should be read: not while the disk is behind.
-    fn wants_input(&self) -> bool;
+    fn wants_input(&self) -> bool {
+        !self.is_over()
+    }
 
     /// Whether the session has ended and has nothing left to upload.
     fn is_over(&self) -> bool;
+}
+
+/// Why a stream ends before its exchange does.
+#[derive(Debug, Clone)]
+pub enum Interruption {
+    Closed,
+    Silent,
+    Fault(Fault),
+    Cancelled(FailureReason),
+}
+
+impl From<Interruption> for ClientEnd {
+    fn from(why: Interruption) -> Self {
+        match why {
+            Interruption::Closed => Self::Lost,
+            Interruption::Silent => Self::Silent,
+            Interruption::Fault(fault) => Self::Fault(fault),
+            Interruption::Cancelled(reason) => Self::Failed(reason),
+        }
+    }
+}
+
+impl From<Interruption> for ProviderEnd {
+    fn from(why: Interruption) -> Self {
+        match why {
+            Interruption::Closed => Self::Lost,
+            Interruption::Silent => Self::Silent,
+            Interruption::Fault(fault) => Self::Fault(fault),
+            Interruption::Cancelled(reason) => Self::Failed(reason),
+        }
+    }
 }

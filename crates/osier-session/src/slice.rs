@@ -14,10 +14,9 @@ use crate::{
     intake::Intake,
     limit::{HEADS_MAX, RANGE_BUCKETS, SLICE_BATCHES_IN_FLIGHT_MAX},
     liveness::Moved,
-    marker::FailureReason,
     message::{Alive, Entries, HelloAck, Message, Phase, RangeFrame, Received, Verdict},
     output::{ClientEnd, Ingest, SessionOutput},
-    session::Session,
+    session::{Interruption, Session},
 };
 
 /// An interval of the range order.
@@ -241,18 +240,13 @@ impl Session for SliceSession {
         }
     }
 
-    fn stream_closed(&mut self, _now: Instant) {
-        if !matches!(self.state, SliceState::Storing) {
-            self.end(ClientEnd::Lost);
+    fn interrupt(&mut self, why: Interruption, _now: Instant) {
+        if !matches!(
+            (&why, &self.state),
+            (Interruption::Closed, SliceState::Storing)
+        ) {
+            self.end(why.into());
         }
-    }
-
-    fn fault(&mut self, fault: Fault, _now: Instant) {
-        self.end(ClientEnd::Fault(fault));
-    }
-
-    fn cancel(&mut self, reason: FailureReason, _now: Instant) {
-        self.end(ClientEnd::Failed(reason));
     }
 
     fn on_time(&mut self, now: Instant) {

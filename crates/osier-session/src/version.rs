@@ -1,46 +1,60 @@
-//! Wire versions (`SES-201`).
+//! The numbers in a `Hello` (`SES-201`). They form one sequence, but have three meanings.
 //!
-//! | version | what it added |
+//! | numbers | meaning |
 //! | --- | --- |
-//! | 1 | |
-//! | 2 | a marker says how complete the provider's history is (`CMP-3`); `Peers` |
-//! | 3 | `Checkpoints` (`SES-23`) |
-//! | 4 | excerpts (`TML-2`), which is all that this version is offered for |
-//! | 5 | the request for runs (`SES-33`), likewise |
-//! | 6 | subscriptions (`TML-13`), likewise |
-//! | 7 | refreshes and deliveries (`LGT-5`), likewise |
-//! | 8 | a fetch brings any number of tips (`SES-209`); only surveys offer it |
-//! | 9 | queries for values and unread counts (`VAL-8`), which is all that it is offered for |
-//! | 10 | roster streams (`CLO-5`), likewise; only nodes of closed spaces get the messages that came with it |
-//! | 11 | audits within a refresh (`LGT-18`); a client names it in the token of its `Hello` |
-//! | 12 | offers (`CLO-15`), which is all that it is offered for, and upgraded rosters (`ROS-21`) |
+//! | 1, 2, 3 | versions of a session, of which the provider picks one |
+//! | 8, 11 | capabilities within a survey and a refresh |
+//! | the others | kinds of request, each offered alone, so that an earlier release refuses it as an unknown version |
 
-/// The version of an offer.
-pub const WIRE_VERSION_OFFER: u16 = 12;
+/// What a client asks for, if it is no session.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RequestKind {
+    /// Some messages (`TML-2`).
+    Excerpt = 4,
+    /// How far the provider holds some runs (`SES-33`).
+    Runs = 5,
+    /// What the provider appends from now on (`TML-13`).
+    Subscription = 6,
+    /// A light node's refresh or delivery (`LGT-5`).
+    Refresh = 7,
+    /// Values or an unread count (`VAL-8`).
+    Query = 9,
+    /// A closed space's roster (`CLO-5`).
+    Roster = 10,
+    /// That the provider take entries (`CLO-15`). Upgraded rosters came with it (`ROS-21`).
+    Offer = 12,
+}
 
-/// The version of a refresh with audits.
-pub const WIRE_VERSION_AUDIT: u16 = 11;
+impl RequestKind {
+    const ALL: [Self; 7] = [
+        Self::Excerpt,
+        Self::Runs,
+        Self::Subscription,
+        Self::Refresh,
+        Self::Query,
+        Self::Roster,
+        Self::Offer,
+    ];
 
-/// The version of a roster stream.
-pub const WIRE_VERSION_ROSTER: u16 = 10;
+    pub const fn number(self) -> u16 {
+        self as u16
+    }
 
-/// The version of a query.
-pub const WIRE_VERSION_QUERY: u16 = 9;
+    pub(crate) fn offered_in(numbers: &[u16]) -> Option<Self> {
+        Self::ALL
+            .into_iter()
+            .find(|kind| numbers == [kind.number()])
+    }
+}
 
-/// A survey is a session of version 3. This number only asks what a fetch would bring.
-pub(crate) const WIRE_VERSION_SURVEY: u16 = 8;
+/// The greatest number that this release knows.
+pub const WIRE_NUMBER_MAX: u16 = RequestKind::Offer.number();
 
-/// The version of a light node's refresh or delivery.
-pub const WIRE_VERSION_REFRESH: u16 = 7;
+/// A refresh may have audits (`LGT-18`). A client names it in the token of its `Hello`.
+pub const CAPABILITY_AUDIT: u16 = 11;
 
-/// The version of a subscription.
-pub const WIRE_VERSION_SUBSCRIPTION: u16 = 6;
-
-/// The version of a request for runs.
-pub const WIRE_VERSION_RUNS: u16 = 5;
-
-/// The version of an excerpt. A release without excerpts refuses it in the usual way.
-pub const WIRE_VERSION_EXCERPT: u16 = 4;
+/// A fetch brings any number of tips (`SES-209`). Only a survey offers it, and is a session of version 3 otherwise.
+pub(crate) const CAPABILITY_ALL_TIPS: u16 = 8;
 
 /// The newest version of a session. Any change that an older node would misread needs a new number.
 pub const WIRE_VERSION: u16 = 3;
@@ -62,5 +76,5 @@ pub(crate) fn choose(offered: &[u16]) -> Option<u16> {
     offered
         .iter()
         .copied()
-        .find(|version| SUPPORTED.contains(version) || *version == WIRE_VERSION_SURVEY)
+        .find(|version| SUPPORTED.contains(version) || *version == CAPABILITY_ALL_TIPS)
 }

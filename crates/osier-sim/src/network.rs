@@ -1,6 +1,7 @@
 //! Links, connections and streams. A stream is ordered and reliable until its connection breaks. A
 //! cut link holds data back until it heals or the connection times out.
 
+use osier_sync::Request;
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
@@ -189,7 +190,7 @@ impl Network {
             epoch,
             reader,
             was_admitted: false,
-            awaits_first: request.roster_stream.is_none(),
+            awaits_first: !matches!(request.request, Request::Roster(_)),
             chunks: VecDeque::new(),
             unread_bytes: 0,
             last: 0,

@@ -7,7 +7,7 @@ use osier_core::{
     Timestamp, TopicId,
 };
 use osier_policy::Archived;
-use osier_session::{FailureReason, RefuseReason};
+use osier_session::{FailureReason, RefuseReason, RequestKind};
 use osier_status::{CommandError, CompletionDetail, TopicState};
 use rand_chacha::ChaCha20Rng;
 use rand_core::{Rng, SeedableRng};
@@ -158,14 +158,14 @@ impl Engine {
     /// Returns `None` if the topic is not open.
     pub fn state(&self, topic: TopicId, now: Now) -> Option<TopicState> {
         let topic = self.topics.get(&topic)?;
-        Some(topic.state(self.me, now.at))
+        Some(topic.state(now.at))
     }
 
     /// The evidence behind [`Self::state`].
     pub fn detail(&self, topic: TopicId, now: Now) -> Option<CompletionDetail> {
         let topic = self.topics.get(&topic)?;
-        let mut detail = topic.detail(self.me, now);
-        if topic.is_reconnecting(self.me, &self.routes) {
+        let mut detail = topic.detail(now);
+        if topic.is_reconnecting(&self.routes) {
             detail.is_reconnecting = true;
             detail.next_step = None;
         }
@@ -174,7 +174,7 @@ impl Engine {
 
     /// This node's own entries that are not pending (`CMP-219`).
     pub fn archived(&self, topic: TopicId) -> Option<Archived> {
-        Some(self.topics.get(&topic)?.archived(self.me))
+        Some(self.topics.get(&topic)?.archived())
     }
 
     /// What to state in a bucket, whose snapshot must be taken afterwards.
@@ -233,7 +233,7 @@ impl Engine {
             }
             Input::SessionRequested {
                 ask, peer, hello, ..
-            } if id == space && hello.asks_for_roster() => {
+            } if id == space && hello.kind() == Some(RequestKind::Roster) => {
                 SpaceEvent::StreamRequested(ask, peer, hello)
             }
             Input::Session { key, event }
@@ -425,12 +425,13 @@ impl Engine {
         if let Some(space) = topic.closed_space() {
             self.tell_space(space, SpaceEvent::TopicClosed(id), now);
         }
-        for command in topic.own.refuse_waiting() {
+        let (queued, in_flight) = topic.abandon_writes();
+        for command in queued {
             self.reply(command, Err(CommandError::UnknownTopic(id)));
         }
-        if let Some(batch) = topic.own_batch() {
+        if let Some((batch, writes)) = in_flight {
             self.routes.end_batch(batch);
-            self.orphaned.insert(batch, (id, topic.own.abandon()));
+            self.orphaned.insert(batch, (id, writes));
         }
         for key in self.routes.close(id) {
             let reason = FailureReason::NotProvider;

@@ -9,31 +9,22 @@
 //! | `engine` | which topic an input is for |
 //! | `input`, `output` | the contract with the driver; the events for applications are in `osier-status` |
 //! | `session_driver` | how a session machine connects to the engine |
-//! | `topic` | everything about one topic; `Topic::handle` is its only entry |
-//! | `topic::local`, `own_chain` | the node's own writes |
-//! | `topic::ingest`, `topic::replicated` | entries on their way to disk, and which are elsewhere |
-//! | `topic::pending` | which of the node's own entries no archive has yet |
-//! | `topic::live` | which entries are new, and how large ones are fetched without a resync |
-//! | `topic::access` | whom this node trusts, who may write |
-//! | `topic::gossip`, `sequence`, `trickle`, `unauthentic` | hints out and in |
-//! | `topic::sessions`, `pace` | sessions out and in, and long downloads from several members |
-//! | `topic::peers` | each peer's link and addresses, and when to compare with it again |
-//! | `topic::completion` | the verdict, checkpoints, recovery, and what watchers are told |
-//! | `proof`, `tips`, `inspection` | what sessions and checkpoints prove, for `topic::completion` |
-//! | `timeline`, `topic::timeline` | which range of messages is proven before the whole topic is |
-//! | `topic::light`, `budget` | a light node's cache and outbox |
+//! | `topic` | everything about one topic, in the parts that `docs/architecture.md` lists |
 //! | `space` | a closed space's roster: fetching, storing and sequencing it |
-//! | `topic::closed`, `audience`, `authors`, `cuts` | what a roster means for one topic |
-//! | `topic::bucket` | when to read a bucket, and what it proves |
-//! | `topic::wall_clock`, `sleep` | what to forget after a wrong clock or a suspension |
+//! | `own_chain` | how the node's own writes are linked and signed |
+//! | `sequence`, `trickle`, `unauthentic` | the order, pace and authenticity of gossip |
+//! | `proof`, `tips`, `inspection` | what sessions and checkpoints prove |
+//! | `timeline` | what a window shows |
+//! | `pace`, `budget`, `sleep` | when a download is slow, how caches share space, and whether the node was suspended |
+//! | `audience`, `authors` | who may receive and retract under a roster |
 //! | `chains`, `cuts`, `review` | which entries of a former writer count, and when that is looked at again |
 //! | `call` | the steps of a revocation, of overwriting a value and of replacing a server |
 //! | `reason` | the texts that explain an outcome to people |
 //! | `context`, `routes`, `schedule` | what a topic shares with others: names, timers, outputs |
 //! | `limit` | every bound |
 //!
-//! Deliberately absent: clocks, sockets, disks, threads, and any way for one topic to look at
-//! another. Only a closed space looks at its topics.
+//! Deliberately absent: clocks, sockets, disks and threads. No topic reads the state of another. They share limits,
+//! the counts of open streams and the budget of caches, and a closed space looks at its topics.
 
 mod audience;
 mod authors;
@@ -44,6 +35,8 @@ mod chains;
 mod context;
 mod cuts;
 mod engine;
+#[cfg(test)]
+mod fixture;
 mod input;
 mod inspection;
 pub mod limit;
@@ -83,7 +76,9 @@ pub use inspection::{Inspected, Inspection};
 // The driver and the application's library name these without depending on the policy.
 pub use osier_policy::{AccessList, Archived};
 pub use osier_policy::{Rank, Rule, RuleTextInvalid};
-pub use output::{AdmitSession, Commit, ControlRecord, OpenSession, Output, ReadBucket, Reply};
+pub use output::{
+    AdmitSession, Commit, ControlRecord, OpenSession, Output, ReadBucket, Reply, Request,
+};
 pub use review::Reviewed;
 pub use session_driver::{Capacity, SessionAction, SessionCommand, SessionDriver, SessionInput};
 pub use sleep::has_slept;

@@ -197,32 +197,50 @@ pub struct OpenSession {
     pub provider: NodeId,
     /// The driver may know further addresses.
     pub addresses: Vec<String>,
-    pub request: RequestId,
+    pub id: RequestId,
+    pub request: Request,
     pub role: Role,
     /// The resume token from the last session with this provider.
     pub token: Option<Token>,
     /// Other members to share with the provider.
     pub peers: Vec<PeerAddress>,
-    /// Fetch only these spans, without evidence.
-    pub slice: Option<Vec<Span>>,
-    /// The step, if this node fetches only what it keeps.
-    pub replay: Option<ReplayStep>,
-    /// Fetch only these messages, and store nothing.
-    pub excerpt: Option<Box<Query>>,
-    /// Only ask about these runs.
-    pub runs: Option<Box<RunQuery>>,
-    /// Only follow the log from the end of this prefix, and store nothing.
-    pub subscription: Option<Box<(LogPrefix, Option<Interest>)>>,
-    /// Refresh a light node's cache, or deliver its entries.
-    pub refresh: Option<Box<RefreshOrder>>,
-    /// Only offer these entries to a sequencer.
-    pub offer: Option<OfferScope>,
+
     pub checkpoints: Option<Checkpoints>,
     pub text: TextRequest,
     /// For a topic of a closed space, the last decision in this node's roster (`CLO-4`).
     pub roster: Option<RecordHash>,
-    /// Only exchange the roster of the space that this topic controls.
-    pub roster_stream: Option<Box<RosterOrder>>,
+}
+
+/// What a stream is for.
+#[derive(Debug, Clone)]
+pub enum Request {
+    /// Reconcile both histories. A node that fetches only what it keeps does so in steps.
+    Sync(Option<ReplayStep>),
+    /// Fetch these spans, without evidence.
+    Slice(Vec<Span>),
+    /// Fetch some messages or values, and store nothing.
+    Excerpt(Box<Query>),
+    /// Ask about runs that no checkpoint lists.
+    Runs(Box<RunQuery>),
+    /// Follow the log from the end of this prefix.
+    Subscription(Box<LogPrefix>, Option<Interest>),
+    /// Bring a light node's cache up to date.
+    Refresh(Box<RefreshOrder>),
+    /// Hand over a light node's entries.
+    Delivery(Box<RefreshOrder>),
+    /// Offer entries to a collector. `is_whole` says that they are a former sequencer's complete history.
+    Offer { scope: OfferScope, is_whole: bool },
+    /// Exchange the roster of the space that the topic controls.
+    Roster(Box<RosterOrder>),
+}
+
+/// What the sender of a [`Request`] adds to what the topic knows of the provider.
+#[derive(Debug, Default)]
+pub(crate) struct Introduction {
+    pub(crate) token: Option<Token>,
+    pub(crate) checkpoints: Option<Checkpoints>,
+    pub(crate) text: TextRequest,
+    pub(crate) addresses: Vec<String>,
 }
 
 /// Fetch a bucket's manifest and the entries that are missing. Takes a session's commands.

@@ -58,7 +58,7 @@ pub(crate) struct OwnChain {
     /// The latest entry of each other author, most recent last.
     deps: VecDeque<Head>,
     /// How many of them an entry names, unless it has Nostr events.
-    pub(crate) deps_max: usize,
+    deps_max: usize,
 }
 
 impl OwnChain {
@@ -83,6 +83,10 @@ impl OwnChain {
 
     pub(crate) fn last(&self) -> Option<Seq> {
         self.tip.map(|(seq, _)| seq)
+    }
+
+    pub(crate) const fn limit_dependencies(&mut self, most: usize) {
+        self.deps_max = most;
     }
 
     pub(crate) const fn date_records_from(&mut self, time: Timestamp) {

@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{Duration, Instant, LinkKey, NodeId, TopicId};
 
-use crate::input::{BatchId, SessionKey};
+use crate::{
+    input::{BatchId, SessionKey},
+    output::Request,
+};
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Route {
@@ -56,6 +59,21 @@ pub(crate) struct Routes {
     /// The peers that have been sent each link's proof. Only this node's own calls add to it. It is not kept with the
     /// space, because a connection can outlast that.
     pub(crate) proved_links: BTreeSet<(LinkKey, NodeId)>,
+}
+
+impl Side {
+    pub(crate) const fn of(request: &Request) -> Self {
+        match request {
+            Request::Sync(_) | Request::Refresh(_) => Self::Client,
+            Request::Slice(_) => Self::Slice,
+            Request::Excerpt(_) => Self::ExcerptClient,
+            Request::Runs(_) => Self::RunClient,
+            Request::Subscription(..) => Self::Subscriber,
+            Request::Delivery(_) => Self::Delivery,
+            Request::Offer { .. } => Self::Offerer,
+            Request::Roster(_) => Self::Roster,
+        }
+    }
 }
 
 impl Routes {

@@ -13,13 +13,13 @@ const CLOCK_MAX: u64 = u64::MAX / 2;
 
 /// Numbers this node's own messages in one topic.
 #[derive(Debug)]
-pub(crate) struct Sequencer {
+pub(crate) struct SequenceCounter {
     last: u64,
     /// Random per run, so that a restart with the same clock does not repeat a message.
     offset: u64,
 }
 
-impl Sequencer {
+impl SequenceCounter {
     pub(crate) fn new(random: u64) -> Self {
         Self {
             last: 0,
@@ -60,15 +60,15 @@ mod tests {
     /// `GOS-202`: whatever the clock does, no number comes twice in a life; over lives they grow.
     #[test]
     fn numbers_grow_with_the_clock_and_without_it() {
-        let mut sequencer = Sequencer::new(7);
+        let mut sequencer = SequenceCounter::new(7);
         let mut last = 0;
         for ms in [5, 5, 9, 2, u64::MAX, u64::MAX, 3] {
             let next = sequencer.next(Timestamp::from_millis(ms));
             assert!(next > last, "at {ms}");
             last = next;
         }
-        let mut before = Sequencer::new(999);
-        let mut after = Sequencer::new(0);
+        let mut before = SequenceCounter::new(999);
+        let mut after = SequenceCounter::new(0);
         let at = Timestamp::from_millis;
         assert!(before.next(at(70)) < after.next(at(71)));
     }

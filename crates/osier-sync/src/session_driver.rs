@@ -11,13 +11,14 @@ use osier_roster::Exchange;
 use osier_session::{
     Advance, ClientConfig, ClientSession, ExcerptProvider, ExcerptSession, FailureReason, Fault,
     FrameError, Hello, Message, Moved, Notice, OfferClient, OfferProvider, ProviderConfig,
-    ProviderSession, RefreshClient, RefreshProvider, Refuse, RosterStream, RunSession, Session,
-    SessionOutput, SliceSession, Source, SubscriptionClient, SubscriptionProvider, TokenSeal,
+    ProviderSession, RefreshClient, RefreshProvider, Refuse, RequestKind, RosterStream, RunSession,
+    Session, SessionOutput, SliceSession, Source, SubscriptionClient, SubscriptionProvider,
+    TokenSeal,
 };
 
 use crate::{
     input::{Input, SessionEvent},
-    output::{AdmitSession, OpenSession},
+    output::{AdmitSession, OpenSession, Request},
     space::CAN_SEQUENCE,
 };
 
@@ -44,28 +45,24 @@ impl SessionDriver {
 
     /// Starts a provider session, or returns the refusal to send.
     pub fn accept(config: ProviderConfig, hello: Hello, now: Instant) -> Result<Self, Refuse> {
-        if hello.asks_for_roster() {
-            return Ok(Self::new(RosterStream::accept(&config, &hello)?));
-        }
-        if CAN_SEQUENCE && hello.makes_offer() {
-            return Ok(Self::new(OfferProvider::accept(config, &hello, now)?));
-        }
-        if hello.asks_for_runs() {
-            return Ok(Self::new(RunSession::accept(config, &hello, now)?));
-        }
-        if hello.asks_for_subscription() {
-            let machine = SubscriptionProvider::accept(config, &hello, now)?;
-            return Ok(Self::new(machine));
-        }
-        if hello.asks_for_refresh() {
-            let machine = RefreshProvider::accept(config, &hello, now)?;
-            return Ok(Self::new(machine));
-        }
-        if hello.asks_for_excerpt() {
-            let machine = ExcerptProvider::accept(config, &hello, now)?;
-            return Ok(Self::new(machine));
-        }
-        Ok(Self::new(ProviderSession::accept(config, hello, now)?))
+        Ok(match hello.kind() {
+            Some(RequestKind::Roster) => Self::new(RosterStream::accept(&config, &hello)?),
+            Some(RequestKind::Offer) if CAN_SEQUENCE => {
+                Self::new(OfferProvider::accept(config, &hello, now)?)
+            }
+            Some(RequestKind::Runs) => Self::new(RunSession::accept(config, &hello, now)?),
+            Some(RequestKind::Subscription) => {
+                Self::new(SubscriptionProvider::accept(config, &hello, now)?)
+            }
+            Some(RequestKind::Refresh) => Self::new(RefreshProvider::accept(config, &hello, now)?),
+            Some(RequestKind::Excerpt | RequestKind::Query) => {
+                Self::new(ExcerptProvider::accept(config, &hello, now)?)
+            }
+            // A session refuses an offer as an unknown version.
+            None | Some(RequestKind::Offer) => {
+                Self::new(ProviderSession::accept(config, hello, now)?)
+            }
+        })
     }
 
     /// May verify signatures and read the disk.
@@ -239,14 +236,17 @@ impl OpenSession {
         now: Instant,
     ) -> Result<SessionDriver, Fault> {
         // A node that offloads to a bucket fetches everything (`SES-30`).
-        let replay = self.replay.filter(|_| !source.offloads(self.topic));
+        let replay = match self.request {
+            Request::Sync(step) => step.filter(|_| !source.offloads(self.topic)),
+            _ => None,
+        };
         let config = ClientConfig {
             me,
             provider: self.provider,
             topic: self.topic,
             keys: self.keys,
             binding,
-            request: self.request,
+            request: self.id,
             role: self.role,
             // With a token, the provider would stream its log before a replay node can decline.
             token: self.token.filter(|_| replay.is_none()),
@@ -255,34 +255,24 @@ impl OpenSession {
             checkpoints: self.checkpoints,
             text: self.text,
         };
-        if let Some(order) = self.roster_stream {
-            return Ok(SessionDriver::new(RosterStream::open(&config, *order)));
-        }
-        if let Some(scope) = self.offer {
-            return Ok(SessionDriver::new(OfferClient::new(&config, scope, now)?));
-        }
-        if let Some(query) = self.runs {
-            let machine = RunSession::ask(config, *query, now);
-            return Ok(SessionDriver::new(machine));
-        }
-        if let Some(order) = self.refresh {
-            let machine = RefreshClient::new(config, *order, now)?;
-            return Ok(SessionDriver::new(machine));
-        }
-        if let Some((prefix, interest)) = self.subscription.as_deref() {
-            let machine = SubscriptionClient::new(config, *prefix, *interest, now);
-            return Ok(SessionDriver::new(machine));
-        }
-        if let Some(query) = self.excerpt {
-            let machine = ExcerptSession::new(config, *query, now)?;
-            return Ok(SessionDriver::new(machine));
-        }
-        let Some(spans) = self.slice else {
-            let machine = ClientSession::with_step(config, replay, now)?;
-            return Ok(SessionDriver::new(machine));
-        };
-        let machine = SliceSession::new(config, spans, now)?;
-        Ok(SessionDriver::new(machine))
+        Ok(match self.request {
+            Request::Sync(_) => SessionDriver::new(ClientSession::with_step(config, replay, now)?),
+            Request::Slice(spans) => SessionDriver::new(SliceSession::new(config, spans, now)?),
+            Request::Excerpt(query) => {
+                SessionDriver::new(ExcerptSession::new(config, *query, now)?)
+            }
+            Request::Runs(query) => SessionDriver::new(RunSession::ask(config, *query, now)),
+            Request::Subscription(prefix, interest) => {
+                SessionDriver::new(SubscriptionClient::new(config, *prefix, interest, now))
+            }
+            Request::Refresh(order) | Request::Delivery(order) => {
+                SessionDriver::new(RefreshClient::new(config, *order, now)?)
+            }
+            Request::Offer { scope, .. } => {
+                SessionDriver::new(OfferClient::new(&config, scope, now)?)
+            }
+            Request::Roster(order) => SessionDriver::new(RosterStream::open(&config, *order)),
+        })
     }
 }
 
@@ -290,7 +280,7 @@ impl AdmitSession {
     /// What the engine should hear of the client's address. Only a member that syncs is remembered,
     /// dialled after a restart, and waited for in a recovery.
     pub fn located(&self, hello: &Hello, peer: NodeId, address: String) -> Option<Input> {
-        if hello.asks_for_session() {
+        if hello.kind().is_none() {
             return Some(Input::Reached {
                 topic: self.topic,
                 peer,
@@ -298,7 +288,7 @@ impl AdmitSession {
             });
         }
         let event = SessionEvent::Located(address);
-        hello.asks_for_subscription().then_some(Input::Session {
+        (hello.kind() == Some(RequestKind::Subscription)).then_some(Input::Session {
             key: self.key,
             event,
         })

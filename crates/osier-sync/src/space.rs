@@ -1,86 +1,61 @@
 //! The state machine of one closed space: it fetches, stores and passes on the roster, and appends to it while this
 //! node is the sequencer (`specs/23-closed-spaces.md`).
 //!
-//! All changes take the same way. They wait in the *inbox*, are applied to a copy of the log, become durable, and
-//! are applied to the topics. Only then do peers and applications hear of them.
-//!
-//! | module | what it decides |
-//! | --- | --- |
-//! | `inbox` | that way |
-//! | `streams` | what to send to each peer |
-//! | `dials` | with whom to have a stream |
-//! | `commands` | this node's own requests |
-//! | `office` | the sequencer's answers |
-//! | `chores` | what it records without a request |
-//! | `handover` | how one sequencer takes over from another |
+//! All changes take the same way (`CLO-12`). They wait in the inbox, are applied to a copy of the log, become durable, and
+//! are applied to the topics. Only then do peers and applications hear of them. This file leads them along that way, and
+//! tells the parts, which `docs/architecture.md` lists in order.
 
+pub(crate) mod base;
 mod chores;
 mod commands;
+pub(crate) mod context;
 mod dials;
 mod handover;
 mod inbox;
 mod office;
 mod streams;
 
-use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
-    sync::Arc,
-};
+use std::sync::Arc;
 
-use osier_core::{Instant, NodeId, RecordHash, Ticket, TopicId};
-use osier_roster::{Log, Revision};
+use osier_core::{Instant, NodeId, Note, RosterStep, Ticket, TopicId};
+use osier_roster::{
+    Bringer, Exchange, Log, Position, Record, Refusal, Rejection, Revision, Staged, Submission,
+};
 use osier_session::Hello;
 
-use self::{
-    chores::Chores,
-    commands::Commands,
-    dials::Dial,
-    handover::{Resignation, Takeover},
-    inbox::{Item, Step},
-    streams::Stream,
-};
+pub(crate) use self::context::{CAN_SEQUENCE, SpaceContext};
 pub use self::{
     commands::{RosterCommand, TermPlan},
     inbox::further_devices,
 };
 use crate::{
     context::Context,
+    cuts::CutQuestion,
     input::{AskId, BatchId, CommandId, DiskError, SessionEvent, SessionKey},
-    output::Output,
+    inspection::{Inspection, Question},
+    output::{Commit, Output},
     schedule::TopicTimer,
-    topic::{
-        Topic, TopicEvent,
-        closed::{Directive, Freeze},
+    space::{
+        base::SpaceBase,
+        chores::Chores,
+        commands::Commands,
+        dials::Dials,
+        handover::Handovers,
+        inbox::{CutPurpose, Cutting, Effects, Item, Preparation, Sequel, Step, Submitter},
+        office::Decision,
+        streams::{Opener, is_rival},
     },
+    topic::{Topic, authority::roster::Freeze, closed::Directive, collector::TopicNews},
 };
-
-/// A browser is never a sequencer, and need not download that code.
-pub(crate) const CAN_SEQUENCE: bool = !cfg!(target_family = "wasm");
 
 #[derive(Debug)]
 pub(crate) struct Space {
-    /// Of its control topic.
-    ticket: Ticket,
-    /// The durable roster. `None` until this node has any record.
-    log: Option<Arc<Log>>,
-    /// Its topics that are open here, with the control topic.
-    topics: BTreeSet<TopicId>,
-    /// Each stream has at most a few messages in it, and this node one request.
-    inbox: VecDeque<Item>,
+    base: SpaceBase,
     step: Step,
-    streams: BTreeMap<SessionKey, Stream>,
-    dials: BTreeMap<NodeId, Dial>,
-    /// When to ask the sequencer again whether it lists this node. `None` while an answer is due.
-    recheck_at: Option<Instant>,
-    /// When to ask other members where the space is. `None` while the sequencer answers.
-    search_at: Option<Instant>,
     commands: Commands,
+    handovers: Handovers,
     chores: Chores,
-    takeover: Option<Takeover>,
-    resignation: Option<Resignation>,
-    /// What its topics were last told.
-    freeze: Freeze,
-    is_stopping: bool,
+    dials: Dials,
 }
 
 #[derive(Debug)]
@@ -104,33 +79,20 @@ pub(crate) enum SpaceEvent {
     Poll,
 }
 
-/// The engine's resources and topics, lent to a space for one event.
-#[derive(Debug)]
-pub(crate) struct SpaceContext<'a> {
-    /// That of the control topic.
-    pub(crate) cx: Context<'a>,
-    pub(crate) topics: &'a mut BTreeMap<TopicId, Box<Topic>>,
-}
-
 impl Space {
     pub(crate) fn new(ticket: Ticket, log: Option<Arc<Log>>) -> Self {
         Self {
-            ticket,
-            log,
-            topics: BTreeSet::new(),
-            inbox: VecDeque::new(),
+            base: SpaceBase::new(ticket, log),
             step: Step::Idle,
-            streams: BTreeMap::new(),
-            dials: BTreeMap::new(),
-            recheck_at: None,
-            search_at: None,
             commands: Commands::default(),
+            handovers: Handovers::default(),
             chores: Chores::default(),
-            takeover: None,
-            resignation: None,
-            freeze: Freeze::default(),
-            is_stopping: false,
+            dials: Dials::default(),
         }
+    }
+
+    pub(crate) const fn log(&self) -> Option<&Arc<Log>> {
+        self.base.log()
     }
 
     /// Applies an event, then does all that has become possible.
@@ -138,21 +100,29 @@ impl Space {
         match event {
             SpaceEvent::Start(topics) => self.start(topics, sx),
             SpaceEvent::TopicOpened(topic) => {
-                self.topics.insert(topic);
-                sx.direct(topic, Directive::Freeze(self.freeze.clone()));
+                self.base.add_topic(topic);
+                sx.direct(topic, Directive::Freeze(self.base.freeze().clone()));
             }
-            SpaceEvent::TopicClosed(topic) => _ = self.topics.remove(&topic),
-            SpaceEvent::Command(id, command) => self.queue_command(id, *command, sx),
-            SpaceEvent::StreamRequested(ask, peer, hello) => self.admit(ask, peer, &hello, sx),
+            SpaceEvent::TopicClosed(topic) => self.base.remove_topic(topic),
+            SpaceEvent::Command(id, command) => self.commands.queue(&self.base, id, *command, sx),
+            SpaceEvent::StreamRequested(ask, peer, hello) => self.dials.admit(
+                &mut self.base,
+                &self.commands,
+                (ask, peer),
+                &hello,
+                &mut sx.cx,
+            ),
             SpaceEvent::Stream(key, event) => self.on_stream_event(key, event, &mut sx.cx),
             SpaceEvent::Durable(result) => self.on_durable(result, sx),
             SpaceEvent::Chains(id, cuts) => self.on_chains(id, cuts, &mut sx.cx),
-            SpaceEvent::Refused(peer) => self.visit(peer, sx.cx.now),
-            SpaceEvent::Reached(peer) => self.hasten(peer),
-            SpaceEvent::Slept => self.redial_all(&mut sx.cx),
+            SpaceEvent::Refused(peer) => self.dials.visit(peer, sx.cx.now),
+            SpaceEvent::Reached(peer) => self.dials.hasten(peer),
+            SpaceEvent::Slept => self
+                .dials
+                .redial_all(&mut self.base, &self.commands, &mut sx.cx),
             SpaceEvent::Stop => {
-                self.is_stopping = true;
-                self.abandon_commands(&mut sx.cx);
+                self.base.begin_stop();
+                self.commands.abandon(&mut sx.cx);
             }
             SpaceEvent::Poll => {}
         }
@@ -160,27 +130,18 @@ impl Space {
     }
 
     fn start(&mut self, topics: Vec<TopicId>, sx: &mut SpaceContext<'_>) {
-        self.topics.extend(topics);
+        for topic in topics {
+            self.base.add_topic(topic);
+        }
         // They may have missed a record that became durable while the space was closed.
-        if let Some(log) = self.log.clone() {
-            self.direct_all(&Directive::Follow(log), sx);
-            self.tell_applications(sx);
+        if let Some(log) = self.base.log().cloned() {
+            self.base.direct_all(&Directive::Follow(log), sx);
+            self.base.tell_applications(sx);
         }
-        self.direct_all(&Directive::Freeze(Freeze::default()), sx);
-        self.gather_news(sx);
-        self.plan_first_visits(&sx.cx);
-    }
-
-    fn tell_applications(&self, sx: &mut SpaceContext<'_>) {
-        if let Some(log) = self.log.clone() {
-            let space = sx.cx.topic;
-            sx.cx.push(Output::Roster { space, log });
-        }
-        for topic in &self.topics {
-            if sx.all_are([*topic], Topic::is_ahead_of_applications) {
-                sx.direct(*topic, Directive::Published);
-            }
-        }
+        self.base
+            .direct_all(&Directive::Freeze(Freeze::default()), sx);
+        self.chores.gather_news(&self.base, sx);
+        self.dials.plan_first_visits(&self.base, &sx.cx);
     }
 
     fn advance(&mut self, sx: &mut SpaceContext<'_>) {
@@ -190,35 +151,37 @@ impl Space {
             if !matches!(self.step, Step::Idle) {
                 break;
             }
-            if CAN_SEQUENCE {
-                self.advance_handover(sx);
+            if CAN_SEQUENCE && let Some((to, refusal)) = self.handovers.advance(&mut self.base, sx)
+            {
+                self.commands.refuse(&self.base, to, refusal, &mut sx.cx);
             }
             self.advance_commands(sx);
             if CAN_SEQUENCE {
-                self.queue_chore(sx);
+                self.chores.queue_next(&mut self.base, &self.handovers, sx);
             }
-            if self.inbox.is_empty() {
+            if self.base.inbox.is_empty() {
                 break;
             }
             self.take_inbox(sx);
         }
         self.update_freeze(sx);
-        self.close_idle_streams(&mut sx.cx);
-        self.dial(sx);
+        self.dials
+            .close_idle_streams(&mut self.base, &self.commands, &mut sx.cx);
+        self.dials
+            .dial(&mut self.base, &self.commands, &self.chores, sx);
         self.set_timer(&mut sx.cx);
     }
 
     /// The deadlines that have passed wait for the disk, whose answer is an event too.
     fn set_timer(&self, cx: &mut Context<'_>) {
-        let mut deadlines = self.command_deadlines();
-        deadlines.extend(self.handover_deadlines());
-        deadlines.extend(self.dial_deadlines());
+        let mut deadlines = self.commands.deadlines();
+        deadlines.extend(self.handovers.deadlines());
+        deadlines.extend(self.dials.deadlines());
         deadlines.extend(self.chores.deadlines());
-        deadlines.extend(
-            self.streams
-                .values()
-                .filter_map(|stream| self.idle_at(stream, cx.me)),
-        );
+        deadlines.extend(self.base.streams.values().filter_map(|stream| {
+            self.dials
+                .idle_at(&self.base, &self.commands, stream, cx.me)
+        }));
         match deadlines.into_iter().filter(|at| *at > cx.now).min() {
             Some(at) => cx.wake_at(TopicTimer::Space, at),
             None => cx.cancel(TopicTimer::Space),
@@ -227,16 +190,7 @@ impl Space {
 
     /// Its control topic.
     pub(crate) fn id(&self) -> TopicId {
-        self.ticket.topic()
-    }
-
-    /// The hash of the first record.
-    fn first_record(&self) -> RecordHash {
-        RecordHash::first_of(self.ticket.topic())
-    }
-
-    pub(crate) const fn log(&self) -> Option<&Arc<Log>> {
-        self.log.as_ref()
+        self.base.ticket().topic()
     }
 
     pub(crate) fn is_storing(&self, batch: BatchId) -> bool {
@@ -244,46 +198,478 @@ impl Space {
     }
 
     /// Whether an event of one of its topics may let it go on.
-    pub(crate) const fn awaits_topics(&self) -> bool {
-        matches!(self.step, Step::Settling(_) | Step::Applying(_))
-            || self.takeover.is_some()
-            || self.resignation.is_some()
-    }
-
-    fn direct_all(&self, directive: &Directive, sx: &mut SpaceContext<'_>) {
-        for topic in &self.topics {
-            sx.direct(*topic, directive.clone());
-        }
+    pub(crate) fn awaits_topics(&self) -> bool {
+        matches!(self.step, Step::Settling(_) | Step::Applying(_)) || self.handovers.is_under_way()
     }
 
     fn update_freeze(&mut self, sx: &mut SpaceContext<'_>) {
         let freeze = Freeze {
             devices: self.step.frozen_devices(),
-            is_total: self.resignation.is_some(),
+            is_total: self.handovers.has_resigned(),
         };
-        if freeze != self.freeze {
-            self.freeze = freeze.clone();
-            self.direct_all(&Directive::Freeze(freeze), sx);
-        }
-    }
-}
-
-impl SpaceContext<'_> {
-    fn direct(&mut self, id: TopicId, directive: Directive) {
-        if let Some(topic) = self.topics.get_mut(&id) {
-            let control = std::mem::replace(&mut self.cx.topic, id);
-            topic.handle(TopicEvent::Space(directive), &mut self.cx);
-            self.cx.topic = control;
-        }
+        self.base.set_freeze(freeze, sx);
     }
 
-    /// Whether each of these topics is open, and passes a test.
-    fn all_are(
-        &self,
-        ids: impl IntoIterator<Item = TopicId>,
-        test: impl Fn(&Topic) -> bool,
-    ) -> bool {
-        let mut ids = ids.into_iter();
-        ids.all(|id| self.topics.get(&id).is_some_and(|topic| test(topic)))
+    /// Returns whether the space has something to do.
+    pub(crate) fn note_news(&mut self, topic: TopicId, news: &TopicNews, now: Instant) -> bool {
+        if let Some(former) = news
+            .returned_by
+            .filter(|former| CAN_SEQUENCE && !self.chores.has_compared(*former))
+        {
+            self.dials.visit(former, now);
+        }
+        CAN_SEQUENCE && self.chores.note_news(topic, news, now)
+    }
+
+    fn advance_commands(&mut self, sx: &mut SpaceContext<'_>) {
+        while self.commands.is_waiting() {
+            self.begin_command(sx);
+            let result = match self.commands.try_first(&mut self.base, &mut sx.cx) {
+                Ok(None) => return,
+                Ok(Some(record)) => Ok(record),
+                Err(error) => Err(error.into()),
+            };
+            self.commands.finish(result, &mut sx.cx);
+            self.commands.note_progress(sx.cx.now);
+        }
+    }
+
+    fn begin_command(&mut self, sx: &mut SpaceContext<'_>) {
+        let now = sx.cx.now;
+        let Some(what) = self.commands.begin_first(now) else {
+            return;
+        };
+        if matches!(what, RosterCommand::AcceptLosses) {
+            self.base.inbox.push_back(Item::AcceptLosses);
+        }
+        self.dials
+            .visit_for(&mut self.base, &self.commands, &what, sx);
+        self.base.streams.mark_all_due();
+        self.base
+            .inform_peers(self.commands.named_server(), &mut sx.cx);
+        self.dials
+            .dial(&mut self.base, &self.commands, &self.chores, sx);
+    }
+
+    fn expire_commands(&mut self, sx: &mut SpaceContext<'_>) {
+        while self.commands.is_waiting() {
+            let failure = self.dials.failure(self.commands.target(&self.base));
+            let Some(expired) = self.commands.expire_first(failure, &mut sx.cx) else {
+                return;
+            };
+            if expired.is_in_doubt {
+                self.dials.recheck_now();
+            }
+            if let Some(key) = expired.silent {
+                self.dials
+                    .close_stream(&mut self.base, &self.commands, key, &mut sx.cx);
+            }
+        }
+    }
+
+    /// Takes all that waits into one commit, up to a request that needs cuts.
+    fn take_inbox(&mut self, sx: &mut SpaceContext<'_>) {
+        let durable = self.base.log().cloned();
+        let mut staged = Staged::new(self.base.first_record(), durable.as_deref());
+        let mut effects = Effects::default();
+        let mut cutting = None;
+        while cutting.is_none()
+            && let Some(item) = self.base.inbox.pop_front()
+        {
+            cutting = self.take(item, &mut staged, &mut effects, sx);
+        }
+        let Some((log, rows)) = staged.finish() else {
+            self.run_sequels(effects.sequels, &mut sx.cx);
+            if let Some(cutting) = cutting {
+                self.step = Step::Settling(Box::new(cutting));
+                self.update_freeze(sx);
+            }
+            return;
+        };
+        if let Some(cutting) = cutting {
+            self.base
+                .inbox
+                .push_front(cutting.purpose.resume(Vec::new()));
+        }
+        self.store(log, rows, effects, &mut sx.cx);
+    }
+
+    fn take(
+        &mut self,
+        item: Item,
+        staged: &mut Staged<'_>,
+        effects: &mut Effects,
+        sx: &mut SpaceContext<'_>,
+    ) -> Option<Cutting> {
+        let (from, submission, preparation) = match item {
+            Item::Submission(from, submission, preparation) => (from, *submission, preparation),
+            Item::Message(key, message) => {
+                let (id, submission, preparation) =
+                    self.take_message(key, *message, staged, effects, &mut sx.cx)?;
+                let stream = Some(key);
+                (Submitter { stream, id }, submission, preparation)
+            }
+            Item::Chore(chore) => {
+                return CAN_SEQUENCE.then(|| {
+                    self.chores
+                        .do_chore(&self.base, &self.handovers, *chore, staged, effects, sx)
+                })?;
+            }
+            Item::AcceptLosses => {
+                staged.accept_losses();
+                return None;
+            }
+        };
+        let answer = match office::decide(
+            &self.base,
+            &self.handovers,
+            staged.log(),
+            (&submission, preparation),
+            effects,
+            sx,
+        ) {
+            Ok(Decision::Known) => Ok(()),
+            Ok(Decision::Append(records)) => {
+                effects.append(&records, staged, sx.cx.wall);
+                Ok(())
+            }
+            Ok(Decision::Cut(request, writers)) => {
+                let question = |(topic, device)| CutQuestion::New { topic, device };
+                return Some(Cutting {
+                    purpose: CutPurpose::Request(from, Box::new(request)),
+                    questions: writers.into_iter().map(question).collect(),
+                });
+            }
+            Ok(Decision::TakeOver(term)) => {
+                self.handovers.begin_takeover(from, term, sx.cx.now);
+                return None;
+            }
+            Err(refusal) => Err(refusal),
+        };
+        effects.sequels.push(Sequel::Answer(from, answer));
+        None
+    }
+
+    fn store(&mut self, log: Log, rows: Vec<Vec<u8>>, effects: Effects, cx: &mut Context<'_>) {
+        let is_new = |record: &&Record| {
+            self.base
+                .log()
+                .is_none_or(|old| !old.contains(record.hash()))
+        };
+        let added = log.records().iter().rev().take_while(is_new).count();
+        let devices = further_devices(&log, log.records().len() - added);
+        let created = effects
+            .created
+            .iter()
+            .map(|topic| (*topic, cx.wall))
+            .collect();
+        let batch = cx.next_batch();
+        cx.push(Output::Commit(Commit {
+            batch,
+            topic: cx.topic,
+            entries: Vec::new(),
+            token: None,
+            control: Vec::new(),
+            trust: None,
+            unreplicated: None,
+            prunes: false,
+            spared: None,
+            cache: None,
+            notes: vec![Note::Roster(RosterStep {
+                rows,
+                devices,
+                created,
+                is_upgraded: log.roster().is_upgraded(),
+            })],
+        }));
+        let log = Arc::new(log);
+        self.step = Step::Storing {
+            batch,
+            log,
+            effects,
+        };
+    }
+
+    fn on_durable(&mut self, result: Result<(), DiskError>, sx: &mut SpaceContext<'_>) {
+        let Step::Storing { log, effects, .. } = std::mem::replace(&mut self.step, Step::Idle)
+        else {
+            return;
+        };
+        if let Err(error) = result {
+            return self.on_commit_failed(effects.sequels, &error, &mut sx.cx);
+        }
+        self.base.set_log(Arc::clone(&log));
+        self.base.direct_all(&Directive::Follow(log), sx);
+        for (topic, directive) in effects.directives {
+            sx.direct(topic, directive);
+        }
+        self.chores.gather_news(&self.base, sx);
+        self.step = Step::Applying(effects.sequels);
+    }
+
+    /// A peer takes the records that it has sent to be here, so its stream must begin anew.
+    fn on_commit_failed(&mut self, sequels: Vec<Sequel>, error: &DiskError, cx: &mut Context<'_>) {
+        self.commands.note_disk_error(error);
+        self.chores.pause(&self.base, cx.now);
+        for sequel in sequels {
+            match sequel {
+                Sequel::Answer(to, _) => self.commands.refuse(&self.base, to, Refusal::Storage, cx),
+                Sequel::Refused(from, refusal) => {
+                    self.commands.on_refused(&self.base, from, &refusal, cx);
+                }
+                Sequel::Received(key, _)
+                | Sequel::Position(key, ..)
+                | Sequel::Resign(key, _)
+                | Sequel::Resigned(key, _) => {
+                    self.dials
+                        .close_stream(&mut self.base, &self.commands, key, cx);
+                }
+            }
+        }
+    }
+
+    fn advance_step(&mut self, sx: &mut SpaceContext<'_>) {
+        let topics = self.base.topics().iter().copied();
+        self.step = match std::mem::replace(&mut self.step, Step::Idle) {
+            Step::Settling(cutting) if sx.all_are(topics.clone(), Topic::has_settled_freeze) => {
+                let id = sx.cx.random_u64();
+                let question = Question::Chains {
+                    space: sx.cx.topic,
+                    id,
+                    questions: cutting.questions.clone(),
+                };
+                sx.cx.push(Output::Inspect(Inspection(question)));
+                Step::Reading(id, cutting)
+            }
+            Step::Applying(sequels) if sx.all_are(topics, |topic| !topic.is_applying_roster()) => {
+                self.publish(sequels, sx);
+                Step::Idle
+            }
+            step => step,
+        };
+    }
+
+    fn on_chains(&mut self, id: u64, cuts: Option<Vec<Revision>>, cx: &mut Context<'_>) {
+        match std::mem::replace(&mut self.step, Step::Idle) {
+            Step::Reading(asked, cutting) if asked == id => match (cuts, cutting.purpose) {
+                (Some(cuts), purpose) => self.base.inbox.push_front(purpose.resume(cuts)),
+                (None, CutPurpose::Request(from, _)) => {
+                    self.commands.refuse(&self.base, from, Refusal::Storage, cx);
+                }
+                (None, CutPurpose::MakeGood(_) | CutPurpose::Review) => {
+                    self.chores.pause(&self.base, cx.now);
+                }
+            },
+            step => self.step = step,
+        }
+    }
+
+    fn publish(&mut self, sequels: Vec<Sequel>, sx: &mut SpaceContext<'_>) {
+        self.base.tell_applications(sx);
+        self.base.streams.mark_all_due();
+        self.run_sequels(sequels, &mut sx.cx);
+    }
+
+    /// A refusal goes after the records that explain it.
+    fn run_sequels(&mut self, sequels: Vec<Sequel>, cx: &mut Context<'_>) {
+        let mut refusals = Vec::new();
+        for sequel in sequels {
+            match sequel {
+                Sequel::Received(key, last) => self.base.on_received(key, &last),
+                Sequel::Position(key, position, link) => self.on_position(key, position, link, cx),
+                Sequel::Answer(_, Ok(())) => {}
+                Sequel::Answer(to, Err(refusal)) => refusals.push((to, refusal)),
+                Sequel::Refused(from, refusal) => {
+                    self.commands.on_refused(&self.base, from, &refusal, cx);
+                }
+                Sequel::Resign(key, term) => self.handovers.on_resign(&self.base, key, &term, cx),
+                Sequel::Resigned(key, result) => self.handovers.on_resigned(key, result),
+            }
+        }
+        self.base.inform_peers(self.commands.named_server(), cx);
+        for (to, refusal) in refusals {
+            self.commands.refuse(&self.base, to, refusal, cx);
+        }
+    }
+
+    fn on_stream_event(&mut self, key: SessionKey, event: SessionEvent, cx: &mut Context<'_>) {
+        let Some(stream) = self.base.streams.get_mut(key) else {
+            return;
+        };
+        match event {
+            SessionEvent::Roster(message) => {
+                stream.note_message(cx.now);
+                self.base.inbox.push_back(Item::Message(key, message));
+            }
+            event if event.is_end() => {
+                cx.routes.forget_session(key);
+                self.dials
+                    .remove_stream(&mut self.base, &self.commands, key, Some(&event), cx);
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns the message if it is a submission.
+    fn take_message(
+        &mut self,
+        key: SessionKey,
+        message: Exchange,
+        staged: &mut Staged<'_>,
+        effects: &mut Effects,
+        cx: &mut Context<'_>,
+    ) -> Option<(u64, Submission, Preparation)> {
+        let stream = self.base.streams.get_mut(key)?;
+        cx.push(Output::SessionDurable {
+            key,
+            batch: 0,
+            ok: true,
+            withheld: Vec::new(),
+        });
+        let sequel = match message {
+            Exchange::Submit { id, submission } if stream.may_submit(&submission) => {
+                let branch = stream.take_branch();
+                let preparation = if branch.is_empty() {
+                    Preparation::None
+                } else {
+                    Preparation::Branch(branch)
+                };
+                return Some((id, submission, preparation));
+            }
+            Exchange::Submit { id, .. } => {
+                let stream = Some(key);
+                Sequel::Answer(Submitter { stream, id }, Err(Refusal::NotOwnerKey))
+            }
+            Exchange::Link(proof) => {
+                // Both ends have the same binding, so this may be this node's own proof.
+                if !cx
+                    .routes
+                    .proved_links
+                    .contains(&(proof.link(), stream.peer()))
+                {
+                    stream.set_proved_link(Some(proof.link()));
+                }
+                return None;
+            }
+            Exchange::Records { records, is_last } => {
+                Sequel::Received(key, self.take_records(key, (records, is_last), staged, cx)?)
+            }
+            Exchange::Position { position, link } => {
+                staged.hear_of(position.terms());
+                Sequel::Position(key, position, link)
+            }
+            Exchange::Refused { id, refusal } => {
+                let stream = Some(key);
+                Sequel::Refused(Submitter { stream, id }, refusal)
+            }
+            Exchange::Resign(term) => Sequel::Resign(key, term),
+            Exchange::Resigned(result) => Sequel::Resigned(key, result),
+        };
+        effects.sequels.push(sequel);
+        None
+    }
+
+    /// Returns the last record that was offered to the log.
+    fn take_records(
+        &mut self,
+        key: SessionKey,
+        (page, is_last): (Vec<Record>, bool),
+        staged: &mut Staged<'_>,
+        cx: &mut Context<'_>,
+    ) -> Option<Record> {
+        let mut records = self.base.streams.get_mut(key)?.take_branch();
+        records.extend(page);
+        if !is_last && staged.log().is_some_and(|log| is_rival(log, &records)) {
+            if !self.base.streams.hold_branch(key, records) {
+                self.dials
+                    .close_stream(&mut self.base, &self.commands, key, cx);
+            }
+            return None;
+        }
+        let head = staged.log().map(|log| log.roster().head());
+        match staged.offer(&records) {
+            // No honest node has an invalid record, and each try costs a copy of the log.
+            Err(Rejection::Invalid { .. }) => {
+                self.dials
+                    .close_stream(&mut self.base, &self.commands, key, cx);
+            }
+            // The peer takes the records that have passed in this stream to be here, which those of a fork are not.
+            Err(Rejection::Unconnected) => self.base.streams.get_mut(key)?.repeat_position(),
+            Err(Rejection::Superseded) if CAN_SEQUENCE => {
+                self.take_dropped(key, &records, staged.log()?, cx);
+            }
+            // A peer on a branch that loses is sent this one.
+            Ok(()) | Err(Rejection::Superseded | Rejection::RivalTransfer | Rejection::Forked) => {}
+        }
+        if staged.log().map(|log| log.roster().head()) != head && !is_last {
+            self.commands.note_progress(cx.now);
+        }
+        records.pop()
+    }
+
+    fn take_dropped(
+        &mut self,
+        key: SessionKey,
+        records: &[Record],
+        log: &Log,
+        cx: &mut Context<'_>,
+    ) {
+        let roster = log.roster();
+        let bringer = self
+            .base
+            .streams
+            .get(key)
+            .map_or(Bringer::Stranger, |stream| log.bringer(stream.peer()));
+        if roster.sequencer() == cx.me
+            && roster.is_upgraded()
+            && self.chores.refuses_branch(log, records, bringer)
+        {
+            self.dials
+                .close_stream(&mut self.base, &self.commands, key, cx);
+        }
+    }
+
+    fn on_position(
+        &mut self,
+        key: SessionKey,
+        position: Position,
+        link: Option<Refusal>,
+        cx: &mut Context<'_>,
+    ) {
+        let first = self.base.first_record();
+        let Some(stream) = self.base.streams.get_mut(key) else {
+            return;
+        };
+        let sequencer = position.sequencer(first).cloned();
+        let (peer, opener, is_outdated) = (stream.peer(), stream.opener(), position.is_outdated);
+        stream.set_position(position);
+        if let Some(log) = self
+            .base
+            .log()
+            .filter(|log| CAN_SEQUENCE && log.roster().sequencer() == cx.me)
+        {
+            self.chores.note_release(log, peer, is_outdated);
+            if opener != Opener::Peer {
+                self.chores.note_compared(log, peer);
+            }
+        }
+
+        if let Opener::Own(proved) = opener {
+            self.dials.on_dial_answered(peer, cx.now);
+            let is_sequencer = sequencer.as_ref().is_some_and(|server| server.node == peer);
+            if is_sequencer {
+                self.dials.on_sequencer_answered(cx.now);
+            }
+            if let (Some(proved), Some(refusal)) = (proved, link) {
+                self.commands
+                    .on_link_refused(&self.base, proved, &refusal, is_sequencer, cx);
+            }
+        }
+        // An old link names only nodes that may since have been replaced.
+        if let Some(server) =
+            sequencer.filter(|server| self.base.log().is_none() && server.node != cx.me)
+        {
+            self.dials.visit_at(&server, cx.now);
+        }
     }
 }

@@ -17,13 +17,13 @@ pub(crate) struct OwnTips {
     after: Lsn,
     /// The last position that is accounted for.
     upto: Lsn,
-    tips: BTreeMap<EntryHash, Tip>,
+    tips: BTreeMap<EntryHash, LoggedTip>,
     /// The disk merges commits, so the log can have entries whose own report is yet to come. Any of them may be a tip.
     unreported: Vec<EntryHash>,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Tip {
+struct LoggedTip {
     /// Its position in the log, or a later one.
     position: Lsn,
     /// Unknown for an entry that was released from quarantine.
@@ -132,7 +132,7 @@ impl OwnTips {
     }
 
     fn insert(&mut self, hash: EntryHash, position: Lsn, place: Option<(NodeId, Seq)>) {
-        self.tips.insert(hash, Tip { position, place });
+        self.tips.insert(hash, LoggedTip { position, place });
     }
 
     fn shorten(&mut self, is_linear: bool) {

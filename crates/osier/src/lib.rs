@@ -217,7 +217,7 @@ pub type Result<T> = std::result::Result<T, Error>;
 /// The newest version of each format that this crate reads and writes, for `osier --version`.
 #[doc(hidden)]
 pub const FORMATS: &[(&str, u32)] = &[
-    ("wire", osier_session::WIRE_VERSION_OFFER as u32),
+    ("wire", osier_session::WIRE_NUMBER_MAX as u32),
     ("ticket", osier_core::TICKET_VERSION as u32),
     ("store", osier_store::FORMAT_VERSION),
     ("bucket", osier_bucket::FORMAT_VERSION as u32),

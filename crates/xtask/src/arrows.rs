@@ -1,11 +1,11 @@
-//! Crate layering and purity, as described in `docs/architecture.md`.
+//! Crate layering, purity and the order of the engine's parts, as described in `docs/architecture.md`.
 
 use std::{collections::BTreeSet, fs};
 
 use anyhow::Result;
 use cargo_metadata::{DependencyKind, Metadata, MetadataCommand, Package};
 
-use crate::report;
+use crate::{parts, report};
 
 /// Each crate's name without the prefix `osier-`, its layer, and the crates of lower layers that it
 /// may use (`*` for all). Dev-dependencies may come from any lower layer.
@@ -88,7 +88,9 @@ pub(crate) fn run() -> Result<()> {
     let metadata = MetadataCommand::new()
         .other_options(["--locked".to_owned()])
         .exec()?;
-    report::findings(&check(&metadata)).inspect(|()| println!("arrows ok"))
+    let mut findings = check(&metadata);
+    findings.extend(parts::check()?);
+    report::findings(&findings).inspect(|()| println!("arrows ok"))
 }
 
 fn check(metadata: &Metadata) -> Vec<String> {

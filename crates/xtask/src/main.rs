@@ -19,6 +19,7 @@ mod ignored;
 mod interop;
 mod left_out;
 mod need;
+mod parts;
 mod platforms;
 mod process;
 mod released;

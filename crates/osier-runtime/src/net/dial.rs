@@ -6,8 +6,8 @@
 use std::sync::Arc;
 
 use iroh::endpoint::{Connection, RecvStream, SendStream};
-use osier_session::{CloseCode, Hello, Message};
-use osier_sync::{AdmitSession, OpenSession, SessionDriver};
+use osier_session::{CloseCode, Hello, Message, RequestKind};
+use osier_sync::{AdmitSession, OpenSession, Request, SessionDriver};
 use osier_task::{block_in_place, timeout};
 use tokio::sync::{mpsc, oneshot};
 
@@ -90,7 +90,7 @@ async fn open_stream(
 ) -> Result<([u8; 32], SendStream, RecvStream), String> {
     let connection = connections.to(open.provider).await?;
     // A roster stream may be with a node that is no member.
-    if open.roster_stream.is_none()
+    if !matches!(open.request, Request::Roster(_))
         && let Some(input) = super::reached(open.topic, &connection, connections.book().relays())
     {
         let _ = connections
@@ -172,7 +172,7 @@ async fn admit(
     }
     let decision = decided.await;
     drop(permit);
-    if !hello.asks_for_session() && !hello.asks_for_subscription() {
+    if !matches!(hello.kind(), None | Some(RequestKind::Subscription)) {
         net.pacer.turn().await;
     }
     match decision {
@@ -180,7 +180,7 @@ async fn admit(
             mut grant,
             commands,
         }) => {
-            if hello.asks_for_session() {
+            if hello.kind().is_none() {
                 relays.introduce(net.me.node_id(), &mut grant.peers);
             }
             probation.pass(&connection);
@@ -226,7 +226,7 @@ async fn start_provider(
     let config = grant.into_config(net.me.clone(), net.seal.clone(), client, binding, source);
     let now = net.clock.at();
     // Only a session takes its snapshot at once.
-    let accepted = if hello.asks_for_session() {
+    let accepted = if hello.kind().is_none() {
         block_in_place(|| SessionDriver::accept(config, hello, now))
     } else {
         SessionDriver::accept(config, hello, now)

@@ -9,7 +9,7 @@ use crate::{
     message::{Heads, HelloAck, Message, Mode},
     output::ClientEnd,
     replay::{ReplayNext, ReplayStep, Survey, SurveyAction},
-    version::WIRE_VERSION_SURVEY,
+    version::CAPABILITY_ALL_TIPS,
 };
 
 impl ClientSession {
@@ -61,7 +61,7 @@ impl ClientSession {
             ReplayStep::Survey(request) => {
                 // Without heads, an earlier release would send no tips and no control records.
                 let sends_tips =
-                    ack.version == WIRE_VERSION_SURVEY || ack.summary.authors <= HEADS_MAX as u64;
+                    ack.version == CAPABILITY_ALL_TIPS || ack.summary.authors <= HEADS_MAX as u64;
                 if sends_tips
                     && ack.mode == Mode::Ranges
                     && request.keep.is_exceeded(ack, &*self.view)?

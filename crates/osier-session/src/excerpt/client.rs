@@ -17,12 +17,11 @@ use crate::{
     intake::Intake,
     limit::EXCERPT_BYTES_MAX,
     liveness::Moved,
-    marker::FailureReason,
     message::{Entries, Hello, Message},
     output::{ClientEnd, CutReason, SessionOutput},
-    session::Session,
+    session::{Interruption, Session},
     successors::{self, Links},
-    version::{WIRE_VERSION_EXCERPT, WIRE_VERSION_QUERY},
+    version::RequestKind,
 };
 
 /// Ends with [`ClientEnd::Excerpted`] if the marker holds.
@@ -50,8 +49,11 @@ impl ExcerptSession {
         let held = query.extent().map(|extent| Answer::select(&*view, extent));
         let held = held.and_then(Result::ok).unwrap_or_default();
         let (version, request) = match &query {
-            Query::Messages(extent) => (WIRE_VERSION_EXCERPT, Message::Extent(*extent)),
-            other => (WIRE_VERSION_QUERY, Message::Query(Box::new(other.clone()))),
+            Query::Messages(extent) => (RequestKind::Excerpt.number(), Message::Extent(*extent)),
+            other => (
+                RequestKind::Query.number(),
+                Message::Query(Box::new(other.clone())),
+            ),
         };
         let hello = Hello {
             versions: vec![version],
@@ -176,29 +178,13 @@ impl Session for ExcerptSession {
         }
     }
 
-    fn durable(&mut self, _batch: u64, _ok: bool, _now: Instant) {}
-
-    fn stream_closed(&mut self, _now: Instant) {
-        match self.marker {
+    fn interrupt(&mut self, why: Interruption, _now: Instant) {
+        match why {
             // An earlier release does not know the request.
-            Some(_) => self.end(ClientEnd::Cut {
+            Interruption::Closed if self.marker.is_some() => self.end(ClientEnd::Cut {
                 reason: CutReason::Unauthentic,
             }),
-            None => self.end(ClientEnd::Lost),
-        }
-    }
-
-    fn fault(&mut self, fault: Fault, _now: Instant) {
-        self.end(ClientEnd::Fault(fault));
-    }
-
-    fn cancel(&mut self, reason: FailureReason, _now: Instant) {
-        self.end(ClientEnd::Failed(reason));
-    }
-
-    fn on_time(&mut self, now: Instant) {
-        if self.deadline().is_some_and(|deadline| now >= deadline) {
-            self.end(ClientEnd::Silent);
+            why => self.end(why.into()),
         }
     }
 
@@ -212,10 +198,6 @@ impl Session for ExcerptSession {
 
     fn has_output(&self) -> bool {
         !self.channel.is_empty()
-    }
-
-    fn wants_input(&self) -> bool {
-        !self.is_over
     }
 
     fn is_over(&self) -> bool {

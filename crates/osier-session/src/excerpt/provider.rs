@@ -18,15 +18,14 @@ use crate::{
     fault::{Fault, Violation},
     limit::EXCERPT_HOLES_MAX,
     liveness::Moved,
-    marker::FailureReason,
     message::{Hello, Message, Refuse},
     output::{ProviderEnd, SessionOutput},
     provider::ProviderConfig,
-    session::Session,
+    session::{Interruption, Session},
     successors::{self, without_items},
     transfer::take_batch,
     value::Subjects,
-    version::WIRE_VERSION_EXCERPT,
+    version::RequestKind,
 };
 
 /// Serves one excerpt. Ends with [`ProviderEnd::Answered`] once the client has closed its side.
@@ -152,7 +151,7 @@ impl ExcerptProvider {
                     checkpoints.passed_on.clear();
                 }
                 self.channel
-                    .send_checkpoints(checkpoints, WIRE_VERSION_EXCERPT, now);
+                    .send_checkpoints(checkpoints, RequestKind::Excerpt.number(), now);
             }
             Err(error) => {
                 let refuse = Refuse::store_error(self.request);
@@ -194,32 +193,13 @@ impl Session for ExcerptProvider {
         self.channel.liveness.on_bytes(bytes, now);
     }
 
-    fn durable(&mut self, _batch: u64, _ok: bool, _now: Instant) {}
-
-    fn stream_closed(&mut self, _now: Instant) {
-        match self.state {
-            State::Sent => self.end(ProviderEnd::Answered),
-            _ => self.end(ProviderEnd::Lost),
-        }
-    }
-
-    fn fault(&mut self, fault: Fault, _now: Instant) {
-        self.end(ProviderEnd::Fault(fault));
-    }
-
-    fn cancel(&mut self, reason: FailureReason, _now: Instant) {
-        self.end(ProviderEnd::Failed(reason));
-    }
-
-    fn on_time(&mut self, now: Instant) {
-        if self.deadline().is_none_or(|deadline| now < deadline) {
-            return;
-        }
-        match self.state {
-            // The last bytes may still be on their way over a slow link. A normal end lets them
-            // arrive.
-            State::Sent => self.end(ProviderEnd::Answered),
-            _ => self.end(ProviderEnd::Silent),
+    fn interrupt(&mut self, why: Interruption, _now: Instant) {
+        match (why, &self.state) {
+            // The last bytes may still be on their way over a slow link. A normal end lets them arrive.
+            (Interruption::Closed | Interruption::Silent, State::Sent) => {
+                self.end(ProviderEnd::Answered);
+            }
+            (why, _) => self.end(why.into()),
         }
     }
 
@@ -249,10 +229,6 @@ impl Session for ExcerptProvider {
         let end = Message::clone(end);
         self.state = State::Sent;
         Some(end)
-    }
-
-    fn wants_input(&self) -> bool {
-        !self.is_over()
     }
 
     fn is_over(&self) -> bool {

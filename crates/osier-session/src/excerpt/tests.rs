@@ -10,7 +10,7 @@ use osier_view::{Source, is_message};
 
 use super::*;
 use crate::{
-    ClientEnd, CutReason, Fault, Message, Session, SessionOutput, Violation,
+    ClientEnd, CutReason, Fault, Message, RequestKind, Session, SessionOutput, Violation,
     testing::{MemorySource, PairConfig},
 };
 
@@ -82,7 +82,10 @@ fn exchange_between(
     let [Message::Hello(hello), Message::Extent(_)] = &sent(&mut client)[..] else {
         panic!("the request is two messages");
     };
-    assert!(hello.asks_for_excerpt());
+    assert!(matches!(
+        hello.kind(),
+        Some(RequestKind::Excerpt | RequestKind::Query)
+    ));
     let mut provider = ExcerptProvider::accept(config.provider_config(), hello, now).unwrap();
     provider.handle(Message::Extent(served), now);
     let mut answer = sent(&mut provider);

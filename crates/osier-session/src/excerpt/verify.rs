@@ -176,26 +176,16 @@ const fn cut(reason: CutReason) -> ClientEnd {
 
 /// Verifies the signature, and that the marker answers this very request (`CMP-6`).
 fn open(config: &ClientConfig, signed: Signed<ExcerptMarker>) -> Result<Statement, Violation> {
-    let verified = signed
-        .verify(&mut KeyCache::new())
-        .map_err(|_| Violation::MarkerSignature)?;
-    if verified.signer() != config.provider {
-        Err(Violation::MarkerSigner)
-    } else if verified.topic != config.topic {
-        Err(Violation::MarkerTopic)
-    } else if verified.requester != config.me {
-        Err(Violation::MarkerRequester)
-    } else if verified.request != config.request {
-        Err(Violation::MarkerRequest)
-    } else if !verified.completeness.is_well_formed() {
-        Err(Violation::MarkerContent)
-    } else {
-        Ok(Statement {
-            marker: verified.into_inner(),
-            values: None,
-            unread: None,
-        })
+    let marker = config.open(signed, &mut KeyCache::new())?;
+    config.check_binding(marker.topic, marker.requester, marker.request)?;
+    if !marker.completeness.is_well_formed() {
+        return Err(Violation::MarkerContent);
     }
+    Ok(Statement {
+        marker,
+        values: None,
+        unread: None,
+    })
 }
 
 /// The same for a query, whose marker also binds the query itself (`VAL-8`).
@@ -204,15 +194,11 @@ fn open_query(config: &ClientConfig, query: &Query, end: QueryEnd) -> Result<Sta
         mut findings,
         marker,
     } = end;
-    let verified = marker
-        .verify(&mut KeyCache::new())
-        .map_err(|_| Violation::MarkerSignature)?;
+    let marker = config.open(marker, &mut KeyCache::new())?;
     let binding = (config.topic, config.me, config.request);
     let is_answer = findings.messages.is_some() == query.extent().is_some()
         && findings.unread.is_some() == matches!(query, Query::Unread { .. });
-    if verified.signer() != config.provider {
-        Err(Violation::MarkerSigner)
-    } else if *verified != QueryMarker::new(binding, query, &findings) {
+    if marker != QueryMarker::new(binding, query, &findings) {
         Err(Violation::MarkerRequest)
     } else if !is_answer || !findings.completeness.is_well_formed() {
         Err(Violation::MarkerContent)

@@ -6,9 +6,9 @@ use osier_core::{EntryHash, Head, Instant, NodeId, Seq};
 
 use super::{Offer, OfferScope};
 use crate::{
-    ClientConfig, ClientEnd, CutReason, Entries, FailureReason, Fault, Hello, Message, Moved,
-    Session, SessionOutput, Summary, View, ViewError, Want, channel::Channel,
-    limit::WANT_HASHES_MAX, refresh::Upload, stored_entry, version::WIRE_VERSION_OFFER,
+    ClientConfig, ClientEnd, CutReason, Entries, Fault, Hello, Message, Moved, Session,
+    SessionOutput, Summary, View, ViewError, Want, channel::Channel, limit::WANT_HASHES_MAX,
+    refresh::Upload, session::Interruption, stored_entry, version::RequestKind,
 };
 
 /// It ends with [`ClientEnd::Delivered`] once the sequencer has all that was offered.
@@ -68,7 +68,7 @@ impl OfferClient {
             channel: Channel::new(now),
         };
         let hello = Hello {
-            versions: vec![WIRE_VERSION_OFFER],
+            versions: vec![RequestKind::Offer.number()],
             ..config.request(Summary::empty())
         };
         client.channel.send(Message::Hello(hello), now);
@@ -198,32 +198,12 @@ impl Session for OfferClient {
         }
     }
 
-    fn durable(&mut self, _batch: u64, _ok: bool, _now: Instant) {}
-
-    fn wants_input(&self) -> bool {
-        !self.is_over()
-    }
-
     fn stream_moved(&mut self, bytes: Moved, now: Instant) {
         self.channel.liveness.on_bytes(bytes, now);
     }
 
-    fn stream_closed(&mut self, _now: Instant) {
-        self.end(ClientEnd::Lost);
-    }
-
-    fn fault(&mut self, fault: Fault, _now: Instant) {
-        self.end(ClientEnd::Fault(fault));
-    }
-
-    fn cancel(&mut self, reason: FailureReason, _now: Instant) {
-        self.end(ClientEnd::Failed(reason));
-    }
-
-    fn on_time(&mut self, now: Instant) {
-        if self.deadline().is_some_and(|deadline| now >= deadline) {
-            self.end(ClientEnd::Silent);
-        }
+    fn interrupt(&mut self, why: Interruption, _now: Instant) {
+        self.end(why.into());
     }
 
     fn deadline(&self) -> Option<Instant> {

@@ -4,11 +4,12 @@ use osier_core::{EntryHash, Head, Instant, KeyCache, authenticate};
 
 use super::Offer;
 use crate::{
-    Entries, FailureReason, Fault, Hello, Ingest, Lsn, Message, Moved, ProviderConfig, ProviderEnd,
-    Refuse, Session, SessionOutput, ViewError, Violation, Want,
+    Entries, Fault, Hello, Ingest, Lsn, Message, Moved, ProviderConfig, ProviderEnd, Refuse,
+    Session, SessionOutput, ViewError, Violation, Want,
     channel::Channel,
     intake::Intake,
     limit::{DELIVERY_ENTRIES_MAX, WANT_HASHES_MAX},
+    session::Interruption,
 };
 
 /// It ends with [`ProviderEnd::Answered`] once it has all that was offered.
@@ -134,22 +135,8 @@ impl Session for OfferProvider {
         self.channel.liveness.on_bytes(bytes, now);
     }
 
-    fn stream_closed(&mut self, _now: Instant) {
-        self.end(ProviderEnd::Lost);
-    }
-
-    fn fault(&mut self, fault: Fault, _now: Instant) {
-        self.end(ProviderEnd::Fault(fault));
-    }
-
-    fn cancel(&mut self, reason: FailureReason, _now: Instant) {
-        self.end(ProviderEnd::Failed(reason));
-    }
-
-    fn on_time(&mut self, now: Instant) {
-        if self.deadline().is_some_and(|deadline| now >= deadline) {
-            self.end(ProviderEnd::Silent);
-        }
+    fn interrupt(&mut self, why: Interruption, _now: Instant) {
+        self.end(why.into());
     }
 
     fn deadline(&self) -> Option<Instant> {

@@ -22,7 +22,7 @@ use crate::{
     },
     message::{Expect, Heads, Message, Mode, RangeFrame, Want},
     transfer::{SendQueue, damaged},
-    version::WIRE_VERSION_SURVEY,
+    version::CAPABILITY_ALL_TIPS,
     window,
 };
 
@@ -138,7 +138,7 @@ impl ProviderSession {
     fn plan_without_heads(&mut self) -> Result<(), ViewError> {
         if self.ours.authors <= HEADS_MAX as u64
             || self.theirs.coverage.is_complete()
-            || self.version == WIRE_VERSION_SURVEY
+            || self.version == CAPABILITY_ALL_TIPS
         {
             return Ok(());
         }

@@ -14,7 +14,7 @@ use crate::{
     fault::{Fault, Violation},
     limit::{AUDIT_ENTRIES_MAX, AUDIT_SPAN_ENTRIES_MAX, TOKEN_BYTES_MAX},
     message::Hello,
-    version::WIRE_VERSION_AUDIT,
+    version::CAPABILITY_AUDIT,
 };
 
 /// Consecutive entries of one author. The field order is the wire format.
@@ -241,12 +241,12 @@ pub(super) fn answer(view: &dyn View, spans: &[ChainSpan]) -> Result<Vec<SpanCon
 
 /// Release 0.3.0 takes a `Hello` for a refresh only if that lists one version, and does not read its token.
 pub(super) fn version_token() -> Token {
-    Token(encode_canonical(&WIRE_VERSION_AUDIT))
+    Token(encode_canonical(&CAPABILITY_AUDIT))
 }
 
 pub(super) fn is_offered_in(hello: &Hello) -> bool {
     let decode = |token: &Token| decode_canonical::<u16>("version", &token.0, TOKEN_BYTES_MAX).ok();
-    hello.token.as_ref().and_then(decode) >= Some(WIRE_VERSION_AUDIT)
+    hello.token.as_ref().and_then(decode) >= Some(CAPABILITY_AUDIT)
 }
 
 fn digest(held: &[HeldEntry]) -> Digest {

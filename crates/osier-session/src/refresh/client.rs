@@ -4,8 +4,7 @@
 use std::collections::BTreeSet;
 
 use osier_core::{
-    Checkpoint, EntryHash, Head, Instant, KeyCache, NodeId, Payload, Seq, Signed, SignedEntry,
-    authenticate,
+    Checkpoint, EntryHash, Head, Instant, KeyCache, NodeId, Seq, Signed, SignedEntry, authenticate,
 };
 use osier_view::{Summary, View, ViewError};
 
@@ -23,12 +22,11 @@ use crate::{
     intake::Intake,
     limit::REFRESH_BYTES_MAX,
     liveness::Moved,
-    marker::FailureReason,
     message::{Entries, Hello, Message, Mode},
     output::{ClientEnd, CutReason, SessionOutput, Started},
-    session::Session,
+    session::{Interruption, Session},
     successors::{self, Links},
-    version::{WIRE_VERSION_AUDIT, WIRE_VERSION_REFRESH},
+    version::{CAPABILITY_AUDIT, RequestKind},
 };
 
 /// A refresh ends with [`ClientEnd::Drained`], and a delivery with [`ClientEnd::Delivered`].
@@ -86,7 +84,7 @@ struct Conclusion {
 impl RefreshClient {
     pub fn new(config: ClientConfig, order: RefreshOrder, now: Instant) -> Result<Self, ViewError> {
         let hello = Hello {
-            versions: vec![WIRE_VERSION_REFRESH],
+            versions: vec![RequestKind::Refresh.number()],
             token: order.goal.map(|_| audit::version_token()),
             ..config.request(Summary::empty())
         };
@@ -125,7 +123,7 @@ impl RefreshClient {
             (State::Asked(inventory), Message::RefreshMarker(signed)) => {
                 self.on_marker(*inventory, signed)
             }
-            (State::Receiving(mut incoming), Message::Version(WIRE_VERSION_AUDIT))
+            (State::Receiving(mut incoming), Message::Version(CAPABILITY_AUDIT))
                 if !incoming.takes_audits =>
             {
                 incoming.takes_audits = true;
@@ -164,30 +162,14 @@ impl RefreshClient {
         }
     }
 
-    fn open<T: Payload>(&mut self, signed: Signed<T>) -> Result<T, Violation> {
-        let verified = signed.verify(&mut self.keys);
-        let verified = verified.map_err(|_| Violation::MarkerSignature)?;
-        if verified.signer() != self.config.provider {
-            return Err(Violation::MarkerSigner);
-        }
-        Ok(verified.into_inner())
-    }
-
     fn on_marker(
         &mut self,
         inventory: Inventory,
         signed: Signed<RefreshMarker>,
     ) -> Result<(), Fault> {
-        let marker = self.open(signed)?;
-        if marker.topic != self.config.topic {
-            return Err(Violation::MarkerTopic.into());
-        }
-        if marker.requester != self.config.me {
-            return Err(Violation::MarkerRequester.into());
-        }
-        if marker.request != self.config.request {
-            return Err(Violation::MarkerRequest.into());
-        }
+        let marker = self.config.open(signed, &mut self.keys)?;
+        self.config
+            .check_binding(marker.topic, marker.requester, marker.request)?;
         let request = &inventory.request;
         let may_deepen = request.goal.may_deepen && marker.completeness.is_complete();
         let is_too_deep = marker.floor < request.floor && !may_deepen;
@@ -313,7 +295,7 @@ impl RefreshClient {
             // A provider that lacks what it once announced must find out that it was rolled back.
             let checkpoints = self.config.checkpoints.take();
             self.channel
-                .send_checkpoints(checkpoints, WIRE_VERSION_REFRESH, now);
+                .send_checkpoints(checkpoints, RequestKind::Refresh.number(), now);
         }
         let conclusion = Conclusion {
             marker,
@@ -390,7 +372,7 @@ impl RefreshClient {
         signed: Signed<Receipt>,
         now: Instant,
     ) -> Result<(), Fault> {
-        let receipt = self.open(signed)?;
+        let receipt = self.config.open(signed, &mut self.keys)?;
         if receipt.request != self.config.request {
             return Err(Violation::MarkerRequest.into());
         }
@@ -506,22 +488,8 @@ impl Session for RefreshClient {
         }
     }
 
-    fn stream_closed(&mut self, _now: Instant) {
-        self.end(ClientEnd::Lost);
-    }
-
-    fn fault(&mut self, fault: Fault, _now: Instant) {
-        self.end(ClientEnd::Fault(fault));
-    }
-
-    fn cancel(&mut self, reason: FailureReason, _now: Instant) {
-        self.end(ClientEnd::Failed(reason));
-    }
-
-    fn on_time(&mut self, now: Instant) {
-        if self.deadline().is_some_and(|deadline| now >= deadline) {
-            self.end(ClientEnd::Silent);
-        }
+    fn interrupt(&mut self, why: Interruption, _now: Instant) {
+        self.end(why.into());
     }
 
     fn deadline(&self) -> Option<Instant> {

@@ -18,14 +18,13 @@ use crate::{
     intake::Intake,
     limit::{CACHE_RANGES_MAX, DELIVERY_ENTRIES_MAX, TEXT_WANTED_MAX},
     liveness::Moved,
-    marker::FailureReason,
     message::{Entries, Hello, Message, Refuse},
     output::{Ingest, ProviderEnd, SessionOutput},
     provider::ProviderConfig,
-    session::Session,
+    session::{Interruption, Session},
     successors,
     transfer::{SendQueue, Tally},
-    version::{WIRE_VERSION_AUDIT, WIRE_VERSION_REFRESH},
+    version::{CAPABILITY_AUDIT, RequestKind},
 };
 
 /// Serves one refresh or delivery, until the client closes its side.
@@ -99,13 +98,14 @@ impl RefreshProvider {
         let signed = Signed::sign(&self.config.me, &marker);
         self.channel.send(Message::RefreshMarker(signed), now);
         if self.offers_audits {
-            self.channel.send(Message::Version(WIRE_VERSION_AUDIT), now);
+            self.channel.send(Message::Version(CAPABILITY_AUDIT), now);
         }
         let peers = std::mem::take(&mut self.config.peers);
-        self.channel.send_peers(peers, WIRE_VERSION_REFRESH, now);
+        self.channel
+            .send_peers(peers, RequestKind::Refresh.number(), now);
         let checkpoints = self.config.checkpoints.take();
         self.channel
-            .send_checkpoints(checkpoints, WIRE_VERSION_REFRESH, now);
+            .send_checkpoints(checkpoints, RequestKind::Refresh.number(), now);
 
         self.state = State::Listening;
         if !hashes.is_empty() {
@@ -265,25 +265,14 @@ impl Session for RefreshProvider {
         self.state = State::Listening;
     }
 
-    fn stream_closed(&mut self, _now: Instant) {
-        self.end(ProviderEnd::Answered);
-    }
-
-    fn fault(&mut self, fault: Fault, now: Instant) {
-        if matches!(fault, Fault::Local(_)) && !self.is_over() {
+    fn interrupt(&mut self, why: Interruption, now: Instant) {
+        if matches!(why, Interruption::Fault(Fault::Local(_))) && !self.is_over() {
             let refuse = Refuse::store_error(self.request);
             self.channel.send(Message::Refuse(refuse), now);
         }
-        self.end(ProviderEnd::Fault(fault));
-    }
-
-    fn cancel(&mut self, reason: FailureReason, _now: Instant) {
-        self.end(ProviderEnd::Failed(reason));
-    }
-
-    fn on_time(&mut self, now: Instant) {
-        if self.deadline().is_some_and(|deadline| now >= deadline) {
-            self.end(ProviderEnd::Silent);
+        match why {
+            Interruption::Closed => self.end(ProviderEnd::Answered),
+            why => self.end(why.into()),
         }
     }
 

@@ -12,7 +12,7 @@ use osier_roster::{
 
 use super::*;
 use crate::{
-    RefuseReason,
+    RefuseReason, RequestKind,
     testing::{MemorySource, PairConfig},
 };
 
@@ -49,7 +49,7 @@ fn open(config: &ClientConfig) -> (RosterStream, Hello, Vec<Message>) {
     let Some(SessionOutput::Send(Message::Hello(hello))) = client.poll() else {
         panic!("the hello comes first");
     };
-    assert!(hello.asks_for_roster());
+    assert_eq!(hello.kind(), Some(RequestKind::Roster));
     let request = sent(&mut client);
     (client, hello, request)
 }

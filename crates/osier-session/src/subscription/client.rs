@@ -12,11 +12,10 @@ use crate::{
     intake::Intake,
     limit::{UPDATE_BYTES_MAX, UPDATE_ENTRIES_MAX},
     liveness::{Liveness, Moved},
-    marker::FailureReason,
     message::{Entries, Hello, Message},
     output::{ClientEnd, SessionOutput},
-    session::Session,
-    version::WIRE_VERSION_SUBSCRIPTION,
+    session::{Interruption, Session},
+    version::RequestKind,
 };
 
 /// Reports [`SessionOutput::Progress`] when entries are announced, and
@@ -56,7 +55,7 @@ impl SubscriptionClient {
         now: Instant,
     ) -> Self {
         let hello = Hello {
-            versions: vec![WIRE_VERSION_SUBSCRIPTION],
+            versions: vec![RequestKind::Subscription.number()],
             ..config.request(Summary::empty())
         };
         let mut channel = Channel::new(now);
@@ -106,15 +105,10 @@ impl SubscriptionClient {
     }
 
     fn open(&mut self, end: Signed<LogEnd>) -> Result<LogEnd, Fault> {
-        let end = end.verify(&mut self.keys);
-        let end = end.map_err(|_| Violation::MarkerSignature)?;
-        if end.signer() != self.config.provider || end.point.run.node != self.config.provider {
-            return Err(Violation::MarkerSigner.into());
-        }
-        if end.topic != self.config.topic {
-            return Err(Violation::MarkerTopic.into());
-        }
-        Ok(end.into_inner())
+        let end = self.config.open(end, &mut self.keys)?;
+        self.config.check_signer(end.point.run.node)?;
+        self.config.check_topic(end.topic)?;
+        Ok(end)
     }
 
     /// Takes the listed entries from the cache, or asks for them if one is not there.
@@ -271,24 +265,8 @@ impl Session for SubscriptionClient {
         self.channel.liveness.on_bytes(bytes, now);
     }
 
-    fn durable(&mut self, _batch: u64, _ok: bool, _now: Instant) {}
-
-    fn stream_closed(&mut self, _now: Instant) {
-        self.end(ClientEnd::Lost);
-    }
-
-    fn fault(&mut self, fault: Fault, _now: Instant) {
-        self.end(ClientEnd::Fault(fault));
-    }
-
-    fn cancel(&mut self, reason: FailureReason, _now: Instant) {
-        self.end(ClientEnd::Failed(reason));
-    }
-
-    fn on_time(&mut self, now: Instant) {
-        if self.deadline().is_some_and(|deadline| now >= deadline) {
-            self.end(ClientEnd::Silent);
-        }
+    fn interrupt(&mut self, why: Interruption, _now: Instant) {
+        self.end(why.into());
     }
 
     fn deadline(&self) -> Option<Instant> {
@@ -304,10 +282,6 @@ impl Session for SubscriptionClient {
 
     fn has_output(&self) -> bool {
         !self.channel.is_empty()
-    }
-
-    fn wants_input(&self) -> bool {
-        !self.is_over()
     }
 
     fn is_over(&self) -> bool {

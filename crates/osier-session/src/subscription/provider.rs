@@ -11,11 +11,10 @@ use crate::{
     fault::Fault,
     limit::{PEER_SILENT, UNSHOWN_UPDATE_BYTES_MAX, UPDATE_BYTES_MAX, UPDATE_ENTRIES_MAX},
     liveness::Moved,
-    marker::FailureReason,
     message::{Hello, Message, Refuse},
     output::{ProviderEnd, SessionOutput},
     provider::ProviderConfig,
-    session::Session,
+    session::{Interruption, Session},
     transfer::take_batch,
 };
 
@@ -192,23 +191,10 @@ impl Session for SubscriptionProvider {
         self.last_progress = now;
     }
 
-    fn durable(&mut self, _batch: u64, _ok: bool, _now: Instant) {}
-
-    fn stream_closed(&mut self, _now: Instant) {
-        self.end(ProviderEnd::Answered);
-    }
-
-    fn fault(&mut self, fault: Fault, _now: Instant) {
-        self.end(ProviderEnd::Fault(fault));
-    }
-
-    fn cancel(&mut self, reason: FailureReason, _now: Instant) {
-        self.end(ProviderEnd::Failed(reason));
-    }
-
-    fn on_time(&mut self, now: Instant) {
-        if self.deadline().is_some_and(|deadline| now >= deadline) {
-            self.end(ProviderEnd::Silent);
+    fn interrupt(&mut self, why: Interruption, _now: Instant) {
+        match why {
+            Interruption::Closed => self.end(ProviderEnd::Answered),
+            why => self.end(why.into()),
         }
     }
 
@@ -255,10 +241,6 @@ impl Session for SubscriptionProvider {
                 None
             }
         }
-    }
-
-    fn wants_input(&self) -> bool {
-        !self.is_over()
     }
 
     fn is_over(&self) -> bool {

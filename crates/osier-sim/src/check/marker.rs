@@ -1,7 +1,7 @@
 //! Checks each session's outcome against the messages on the wire and the known liars.
 
 use osier_core::OrderKey;
-use osier_session::{ClientEnd, CutReason, ProviderEnd, Streamed, Vouched, WIRE_VERSION_REFRESH};
+use osier_session::{ClientEnd, CutReason, ProviderEnd, RequestKind, Streamed, Vouched};
 use osier_sync::SessionEvent;
 
 use super::exemption::Exemption;
@@ -28,7 +28,7 @@ impl World {
             }
             // Another refresh may have changed the cache since, so it is checked with the verdict.
             SessionEvent::ClientEnded(ClientEnd::Drained(evidence))
-                if evidence.version() == WIRE_VERSION_REFRESH =>
+                if evidence.version() == RequestKind::Refresh.number() =>
             {
                 self.checks.drained += 1;
             }

@@ -1,5 +1,6 @@
 //! Feeds engines and executes their outputs.
 
+use osier_sync::Request;
 use std::fmt;
 
 use osier_core::{NodeId, RefuseReason, TopicId};
@@ -191,7 +192,7 @@ impl World {
             self,
             index, "-> open {key:?} in {topic:?} with {provider:?}"
         );
-        if open.runs.is_none() {
+        if !matches!(open.request, Request::Runs(_)) {
             self.checks.asked(self.now, index, open.topic);
         }
         let handshake = match self.index_of(provider) {

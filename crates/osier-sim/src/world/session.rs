@@ -21,7 +21,7 @@ impl World {
     pub(super) fn start_client(&mut self, index: NodeIndex, link: &Connection, open: &OpenSession) {
         let key = open.key;
         let topic = open.topic;
-        let request = open.request;
+        let request = open.id;
         let peer = open.provider;
         let source = self.nodes[index].storage.source();
         let now = self.instant(index);

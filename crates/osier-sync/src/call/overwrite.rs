@@ -12,14 +12,14 @@ use crate::{authors::Authors, timeline::Values};
 #[derive(Debug)]
 pub struct Overwrite {
     key: String,
-    write: Write,
+    write: Attempt,
     /// Those whose values have yet to be dealt with.
     devices: Vec<NodeId>,
     retracted: Vec<Mark>,
 }
 
 #[derive(Debug, Clone, Copy)]
-enum Write {
+enum Attempt {
     /// Only a later value would hide the new one, as from a clock that was ahead.
     Set(Option<Mark>),
     Unset,
@@ -31,7 +31,7 @@ impl Overwrite {
         let devices = authors.other_devices(me);
         (!devices.is_empty()).then(|| Self {
             key: key.to_owned(),
-            write: Write::Unset,
+            write: Attempt::Unset,
             devices,
             retracted: Vec::new(),
         })
@@ -40,7 +40,7 @@ impl Overwrite {
     /// The device has set the key instead. `mark` is that of its entry, unless the store has dropped that already.
     #[must_use]
     pub const fn with_value(mut self, mark: Option<Mark>) -> Self {
-        self.write = Write::Set(mark);
+        self.write = Attempt::Set(mark);
         self
     }
 
@@ -51,14 +51,14 @@ impl Overwrite {
 
     /// Whether that read waits for the archives. Otherwise it takes what this node has.
     pub const fn awaits_archives(&self) -> bool {
-        matches!(self.write, Write::Unset)
+        matches!(self.write, Attempt::Unset)
     }
 
     /// Takes the result of the read, and returns a value to retract before the next.
     pub fn on_read(&mut self, values: &Values) -> Option<Mark> {
         let own = match self.write {
-            Write::Set(mark) => mark,
-            Write::Unset => None,
+            Attempt::Set(mark) => mark,
+            Attempt::Unset => None,
         };
         for value in values.list.iter() {
             if value.key == self.key

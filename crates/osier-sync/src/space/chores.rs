@@ -13,20 +13,23 @@ use osier_roster::{
     limit::RECORD_SPANS_MAX,
 };
 
-use super::{
-    CAN_SEQUENCE, Space, SpaceContext,
-    inbox::{Cutting, Effects, Item, Purpose},
-    office::{revision_among, sequencer},
-};
 use crate::{
     cuts::CutQuestion,
     limit::{DISK_SLOW, DROPPED_BRANCHES_MAX, DROPPED_BRANCHES_SEEN_MAX},
     review::ReviewTimer,
-    topic::closed::TopicNews,
+    space::{
+        base::SpaceBase,
+        context::{CAN_SEQUENCE, SpaceContext, sequencer},
+        handover::Handovers,
+        inbox::{Chore, CutPurpose, Cutting, Effects, Item},
+        office,
+        office::revision_among,
+    },
+    topic::collector::TopicNews,
 };
 
 #[derive(Debug, Default)]
-pub(super) struct Chores {
+pub(crate) struct Chores {
     dropped: VecDeque<Arc<Dropped>>,
     /// The last record of each branch that was queued in this term, and who has brought it.
     seen: BTreeSet<(RecordHash, Bringer)>,
@@ -42,15 +45,6 @@ pub(super) struct Chores {
     review: ReviewTimer,
     /// Set when the store has failed.
     paused_until: Instant,
-}
-
-#[derive(Debug)]
-pub(super) enum Chore {
-    /// With the cuts that were read for it.
-    MakeGood(Arc<Dropped>, Vec<Revision>),
-    Amend(Amendment, Timestamp),
-    Review,
-    Revise(Vec<Revision>),
 }
 
 impl Chores {
@@ -176,71 +170,59 @@ impl Chores {
         let (&node, &is_outdated) = self.releases.first_key_value()?;
         Some(Chore::Amend(Amendment::Release { node, is_outdated }, wall))
     }
-}
-
-impl Space {
-    /// Returns whether the space has something to do.
-    pub(crate) fn note_news(&mut self, topic: TopicId, news: &TopicNews, now: Instant) -> bool {
-        if let Some(former) = news
-            .returned_by
-            .filter(|former| CAN_SEQUENCE && !self.chores.compared.contains(former))
-        {
-            self.visit(former, now);
-        }
-        CAN_SEQUENCE && self.chores.note_news(topic, news, now)
-    }
 
     /// For the news that follow from the space's own directives.
-    pub(super) fn gather_news(&mut self, sx: &mut SpaceContext<'_>) {
-        for id in &self.topics {
+    pub(super) fn gather_news(&mut self, base: &SpaceBase, sx: &mut SpaceContext<'_>) {
+        for id in base.topics() {
             if let Some(topic) = sx.topics.get_mut(id).filter(|_| CAN_SEQUENCE) {
-                self.chores.note_news(*id, &topic.take_news(), sx.cx.now);
+                self.note_news(*id, &topic.take_news(), sx.cx.now);
             }
         }
     }
 
     /// Requests go first, so that a chore is alone in its commit and sees the durable roster.
-    pub(super) fn queue_chore(&mut self, sx: &SpaceContext<'_>) {
+    pub(super) fn queue_next(
+        &mut self,
+        base: &mut SpaceBase,
+        handovers: &Handovers,
+        sx: &SpaceContext<'_>,
+    ) {
         let now = sx.cx.now;
-        if self.inbox.is_empty()
-            && self.chores.paused_until <= now
-            && let Some(log) = self.log.as_ref().filter(|log| self.may_amend(log, sx))
-            && let Some(chore) = self.chores.next(log, (now, sx.cx.wall))
+        if base.inbox.is_empty()
+            && self.paused_until <= now
+            && let Some(log) = base.log().filter(|log| may_amend(base, handovers, log, sx))
+            && let Some(chore) = self.next(log, (now, sx.cx.wall))
         {
-            self.inbox.push_back(Item::Chore(Box::new(chore)));
+            base.inbox.push_back(Item::Chore(Box::new(chore)));
         }
     }
 
-    fn may_amend(&self, log: &Log, sx: &SpaceContext<'_>) -> bool {
-        let roster = log.roster();
-        roster.is_upgraded()
-            && roster.sequencer() == sx.cx.me
-            && log.fork().is_none()
-            && !self.is_stopping
-            && self.require_office(log, sx).is_ok()
-    }
-
-    pub(super) fn pause_chores(&mut self, now: Instant) {
-        self.chores.paused_until = now.after(DISK_SLOW);
-        self.chores.plan_review(self.topics.iter().copied(), now);
+    pub(super) fn pause(&mut self, base: &SpaceBase, now: Instant) {
+        self.paused_until = now.after(DISK_SLOW);
+        self.plan_review(base.topics().iter().copied(), now);
     }
 
     /// Returns the chains to read first, if there are any.
     pub(super) fn do_chore(
         &mut self,
+        base: &SpaceBase,
+        handovers: &Handovers,
         chore: Chore,
         staged: &mut Staged<'_>,
         effects: &mut Effects,
         sx: &SpaceContext<'_>,
     ) -> Option<Cutting> {
-        let Some(log) = staged.log().filter(|log| self.may_amend(log, sx)) else {
-            self.pause_chores(sx.cx.now);
+        let Some(log) = staged
+            .log()
+            .filter(|log| may_amend(base, handovers, log, sx))
+        else {
+            self.pause(base, sx.cx.now);
             return None;
         };
         let sequencer = sequencer(log, &sx.cx);
         let (amendment, now) = match chore {
             Chore::MakeGood(dropped, cuts) => {
-                return self.make_good((dropped, &cuts), staged, effects, sx);
+                return self.make_good(base, (dropped, &cuts), staged, effects, sx);
             }
             Chore::Review => return self.begin_review(sx),
             Chore::Revise(revisions) if revisions.is_empty() => return None,
@@ -254,15 +236,16 @@ impl Space {
             effects.append(&[record], staged, sx.cx.wall);
         } else {
             // The roster is full.
-            self.chores.declarations.clear();
-            self.chores.returns.clear();
-            self.chores.releases.clear();
+            self.declarations.clear();
+            self.returns.clear();
+            self.releases.clear();
         }
         None
     }
 
     fn make_good(
         &mut self,
+        base: &SpaceBase,
         (dropped, cuts): (Arc<Dropped>, &[Revision]),
         staged: &mut Staged<'_>,
         effects: &mut Effects,
@@ -276,15 +259,14 @@ impl Space {
         {
             return Some(Cutting {
                 questions: lost_cuts.into_iter().map(CutQuestion::Lost).collect(),
-                purpose: Purpose::MakeGood(dropped),
+                purpose: CutPurpose::MakeGood(dropped),
             });
         }
         if records.is_empty() {
-            self.chores.dropped.pop_front();
+            self.dropped.pop_front();
         } else {
             // This node may have set a stray's entries aside itself.
-            self.chores
-                .plan_review(self.topics.iter().copied(), sx.cx.now);
+            self.plan_review(base.topics().iter().copied(), sx.cx.now);
         }
         effects
             .cut_devices
@@ -294,15 +276,15 @@ impl Space {
     }
 
     fn begin_review(&mut self, sx: &SpaceContext<'_>) -> Option<Cutting> {
-        self.chores.review = ReviewTimer::default();
-        let topics = std::mem::take(&mut self.chores.unreviewed);
+        self.review = ReviewTimer::default();
+        let topics = std::mem::take(&mut self.unreviewed);
         let reviews = topics
             .iter()
-            .filter_map(|topic| sx.topics.get(topic)?.review(sx.cx.me));
+            .filter_map(|topic| sx.topics.get(topic)?.review());
         let questions: Vec<CutQuestion> = reviews.map(CutQuestion::Review).collect();
         (!questions.is_empty()).then_some(Cutting {
             questions,
-            purpose: Purpose::Review,
+            purpose: CutPurpose::Review,
         })
     }
 
@@ -317,10 +299,23 @@ impl Space {
                     .as_ref()
                     .map_or(0, |beyond| beyond.cut.spans().len() + beyond.erases.len());
             if spans > RECORD_SPANS_MAX {
-                self.chores.plan_review([revision.topic], now);
+                self.plan_review([revision.topic], now);
             }
             spans <= RECORD_SPANS_MAX
         });
         revisions
     }
+
+    pub(super) fn has_compared(&self, former: NodeId) -> bool {
+        self.compared.contains(&former)
+    }
+}
+
+fn may_amend(base: &SpaceBase, handovers: &Handovers, log: &Log, sx: &SpaceContext<'_>) -> bool {
+    let roster = log.roster();
+    roster.is_upgraded()
+        && roster.sequencer() == sx.cx.me
+        && log.fork().is_none()
+        && !base.is_stopping()
+        && office::require_office(handovers, log, sx).is_ok()
 }

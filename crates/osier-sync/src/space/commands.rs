@@ -1,7 +1,7 @@
 //! This node's own changes to a roster. One is under way at a time, and none outlives its caller's wait: a queued
 //! removal would look finished (`CLO-13`).
 
-use std::collections::VecDeque;
+use std::{collections::VecDeque, sync::Arc};
 
 use osier_core::{Duration, Instant, LinkKey, MemberId, NodeId, NodeSecret, RecordHash};
 use osier_roster::{
@@ -9,19 +9,27 @@ use osier_roster::{
 };
 use osier_status::{CommandError, RosterError};
 
-use super::{
-    Space, SpaceContext,
-    inbox::{Item, Submitter},
-    office::Preparation,
-    streams::Origin,
-};
 use crate::{
     context::Context,
     input::{CommandId, DiskError, SessionKey},
     limit,
     output::Reply,
     reason::roster_refusal,
+    space::{
+        base::SpaceBase,
+        context::SpaceContext,
+        inbox::{Item, Preparation, Submitter},
+        streams::Opener,
+    },
 };
+
+#[derive(Debug, Default)]
+pub(crate) struct Commands {
+    queue: VecDeque<Command>,
+    /// When a command was last answered, or a part of the roster arrived.
+    progress: Instant,
+    last_id: u64,
+}
 
 #[derive(Debug, Clone)]
 pub enum RosterCommand {
@@ -59,16 +67,8 @@ pub struct TermPlan {
     pub owner_key: Option<LinkKey>,
 }
 
-#[derive(Debug, Default)]
-pub(super) struct Commands {
-    queue: VecDeque<Command>,
-    /// When a command was last answered, or a part of the roster arrived.
-    progress: Instant,
-    last_id: u64,
-}
-
 #[derive(Debug)]
-struct Command {
+pub(crate) struct Command {
     id: CommandId,
     what: RosterCommand,
     queued: Instant,
@@ -88,6 +88,13 @@ struct Command {
     witnesses_until: Instant,
     /// What to report if time runs out.
     obstacle: Option<CommandError>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Expired {
+    /// The stream in which it got no answer.
+    pub(super) silent: Option<SessionKey>,
+    pub(super) is_in_doubt: bool,
 }
 
 impl RosterCommand {
@@ -111,7 +118,7 @@ impl RosterCommand {
     }
 
     /// The key that gets this node the roster, whether it is listed or not.
-    const fn link(&self) -> Option<&NodeSecret> {
+    pub(super) const fn link(&self) -> Option<&NodeSecret> {
         match self {
             Self::Join { link, .. }
             | Self::Term {
@@ -122,7 +129,7 @@ impl RosterCommand {
         }
     }
 
-    const fn server(&self) -> Option<&Server> {
+    pub(super) const fn server(&self) -> Option<&Server> {
         match self {
             Self::Found(term) => Some(&term.draft().sequencer),
             Self::Term { plan, .. } => plan.sequencer.as_ref(),
@@ -182,6 +189,17 @@ impl RosterCommand {
         };
         Ok(Some(submission))
     }
+
+    /// Such a term drops what it does not continue, and the members may have more than this node.
+    pub(super) const fn needs_witnesses(&self) -> bool {
+        matches!(
+            self,
+            Self::Term {
+                handover: Handover::Skipped,
+                ..
+            }
+        )
+    }
 }
 
 impl Command {
@@ -236,28 +254,70 @@ impl Commands {
         }
     }
 
-    fn finish(&mut self, result: Result<RecordHash, CommandError>, cx: &mut Context<'_>) {
+    pub(super) fn finish(
+        &mut self,
+        result: Result<RecordHash, CommandError>,
+        cx: &mut Context<'_>,
+    ) {
         if let Some(command) = self.queue.pop_front() {
             cx.reply(command.id, result.map(Reply::Recorded));
         }
     }
-}
 
-impl Space {
-    pub(super) fn queue_command(
+    /// Returns the first command, the first time that it is first.
+    pub(super) fn begin_first(&mut self, now: Instant) -> Option<RosterCommand> {
+        let command = self
+            .queue
+            .front_mut()
+            .filter(|command| !command.has_begun)?;
+        command.has_begun = true;
+        if command.what.needs_witnesses() {
+            command.witnesses_until = now.after(limit::ROSTER_WITNESS_WAIT);
+        }
+        Some(command.what.clone())
+    }
+
+    /// Fails the first command if its time is up. `dial_failure` says why its target is out of reach.
+    pub(super) fn expire_first(
         &mut self,
+        dial_failure: Option<&str>,
+        cx: &mut Context<'_>,
+    ) -> Option<Expired> {
+        let command = self
+            .queue
+            .front()
+            .filter(|command| command.deadline(self.progress) <= cx.now)?;
+        let expired = Expired {
+            silent: command.sent.and_then(|to| to.stream),
+            is_in_doubt: command.is_in_doubt,
+        };
+        let error = match &command.obstacle {
+            _ if command.is_in_doubt => RosterError::Unanswered.into(),
+            Some(obstacle) => obstacle.clone(),
+            None => {
+                let cause = dial_failure.unwrap_or("it does not answer");
+                RosterError::SequencerUnreachable(cause.to_owned()).into()
+            }
+        };
+        self.finish(Err(error), cx);
+        Some(expired)
+    }
+
+    pub(super) fn queue(
+        &mut self,
+        base: &SpaceBase,
         id: CommandId,
         what: RosterCommand,
         sx: &mut SpaceContext<'_>,
     ) {
         let cx = &mut sx.cx;
-        if self.is_stopping {
+        if base.is_stopping() {
             return cx.reply(id, Err(CommandError::UnknownTopic(cx.topic)));
         }
-        if self.commands.queue.len() >= limit::ROSTER_COMMANDS_MAX {
+        if self.queue.len() >= limit::ROSTER_COMMANDS_MAX {
             return cx.reply(id, Err(CommandError::Overloaded));
         }
-        self.commands.queue.push_back(Command {
+        self.queue.push_back(Command {
             id,
             what,
             queued: cx.now,
@@ -273,87 +333,24 @@ impl Space {
         });
     }
 
-    pub(super) fn advance_commands(&mut self, sx: &mut SpaceContext<'_>) {
-        while let Some(command) = self.commands.queue.front() {
-            if !command.has_begun {
-                self.begin_command(sx);
-            }
-            let result = match self.try_command(&mut sx.cx) {
-                Ok(None) => return,
-                Ok(Some(record)) => Ok(record),
-                Err(error) => Err(error.into()),
-            };
-            self.commands.finish(result, &mut sx.cx);
-            self.commands.progress = sx.cx.now;
-        }
-    }
-
-    fn begin_command(&mut self, sx: &mut SpaceContext<'_>) {
-        let now = sx.cx.now;
-        let Some(command) = self.commands.queue.front_mut() else {
-            return;
-        };
-        command.has_begun = true;
-        let what = command.what.clone();
-        if matches!(
-            what,
-            RosterCommand::Term {
-                handover: Handover::Skipped,
-                ..
-            }
-        ) {
-            // The term drops what it does not continue, and the members may have more than this node.
-            command.witnesses_until = now.after(limit::ROSTER_WITNESS_WAIT);
-            let control = sx.topics.get(&sx.cx.topic);
-            let reached = control
-                .map(|control| control.reached_peers())
-                .unwrap_or_default();
-            for peer in reached.into_iter().take(limit::ROSTER_WITNESSES_MAX) {
-                self.visit(peer, now);
-            }
-        }
-        // Before the first term they may have records, and before the second they are told of the new server.
-        if matches!(
-            what,
-            RosterCommand::Term {
-                handover: Handover::Skipped | Handover::DeclaredLost,
-                ..
-            }
-        ) {
-            self.visit_members(limit::ROSTER_WITNESSES_MAX, sx);
-        }
-        if matches!(what, RosterCommand::AcceptLosses) {
-            self.inbox.push_back(Item::AcceptLosses);
-        }
-        if let Some(server) = what.server() {
-            self.visit_at(server, now);
-        }
-        // This node may have been removed without knowing it, so it proves the link in any case.
-        if what.link().is_some() {
-            self.visit_ticket(now);
-            self.redial_all(&mut sx.cx);
-        }
-        for stream in self.streams.values_mut() {
-            stream.is_due = true;
-        }
-        self.inform_peers(&mut sx.cx);
-        self.dial(sx);
-    }
-
     /// Takes the first command as far as it goes. Returns its record once that is here.
-    fn try_command(&mut self, cx: &mut Context<'_>) -> Result<Option<RecordHash>, RosterError> {
-        let target = self.target();
-        let stream = target.and_then(|target| match self.commands.link() {
-            Some(link) => self.level_stream_with(target, LinkKey::of(link)),
-            None => self.level_stream(target),
+    pub(super) fn try_first(
+        &mut self,
+        base: &mut SpaceBase,
+        cx: &mut Context<'_>,
+    ) -> Result<Option<RecordHash>, RosterError> {
+        let target = self.target(base);
+        let stream = target.and_then(|target| match self.link() {
+            Some(link) => base.streams.level_stream_with(target, LinkKey::of(link)),
+            None => base.streams.level_stream(target),
         });
-        let awaits_witness = self
+        let awaits_witness = base
             .streams
             .values()
-            .any(|stream| stream.origin != Origin::Peer && !stream.is_level);
-        let is_outdated = stream.is_some_and(|key| self.is_outdated(key));
-        let log = self.log.as_deref();
-        let Some(command) = self.commands.queue.front_mut() else {
+            .any(|stream| stream.opener() != Opener::Peer && !stream.is_level());
+        let is_outdated = stream.is_some_and(|key| base.streams.is_outdated(key));
+        let log = base.log().map(Arc::as_ref);
+        let Some(command) = self.queue.front_mut() else {
             return Ok(None);
         };
         if let Some(record) = log.and_then(|log| command.record_in(log)) {
@@ -361,7 +358,7 @@ impl Space {
         }
         let is_sent = command
             .sent
-            .is_some_and(|to| to.stream.is_none_or(|key| self.streams.contains_key(&key)));
+            .is_some_and(|to| to.stream.is_none_or(|key| base.streams.contains(key)));
         let is_in_reach = stream.is_some() || target == Some(cx.me);
         let is_early =
             cx.now < command.not_before || awaits_witness && cx.now < command.witnesses_until;
@@ -401,48 +398,30 @@ impl Space {
         let Some(submission) = command.signed.clone() else {
             return Ok(None);
         };
-        self.commands.last_id += 1;
-        let id = self.commands.last_id;
+        self.last_id += 1;
+        let id = self.last_id;
         let to = Submitter { stream, id };
         command.sent = Some(to);
         command.is_repeated = command.is_in_doubt;
         command.is_in_doubt = true;
-        self.submit(to, submission, cx);
+        submit(base, to, submission, cx);
         Ok(None)
     }
 
-    fn submit(&mut self, to: Submitter, submission: Submission, cx: &mut Context<'_>) {
-        let id = to.id;
-        match to.stream {
-            Some(key) => {
-                // The server may be on the other side of a fork. The term then ends the branch that it continues.
-                if let (Submission::Term(_, Handover::Skipped), Some(log)) =
-                    (&submission, &self.log)
-                    && log.fork().is_some()
-                {
-                    let records = log.records().to_vec();
-                    let is_last = false;
-                    self.send(key, Exchange::Records { records, is_last }, cx);
-                }
-                self.send(key, Exchange::Submit { id, submission }, cx);
-            }
-            None => self.inbox.push_back(Item::Submission(
-                to,
-                Box::new(submission),
-                Preparation::None,
-            )),
-        }
-    }
-
     /// The node that is to sign the first command's record.
-    fn target(&self) -> Option<NodeId> {
-        let sequencer = || Some(self.log.as_ref()?.latest_sequencer().node);
-        self.commands.named_server().or_else(sequencer)
+    pub(super) fn target(&self, base: &SpaceBase) -> Option<NodeId> {
+        let sequencer = || Some(base.log()?.latest_sequencer().node);
+        self.named_server().or_else(sequencer)
     }
 
-    pub(super) fn on_refused(&mut self, from: Submitter, refusal: &Refusal, cx: &mut Context<'_>) {
+    pub(super) fn on_refused(
+        &mut self,
+        base: &SpaceBase,
+        from: Submitter,
+        refusal: &Refusal,
+        cx: &mut Context<'_>,
+    ) {
         let Some(command) = self
-            .commands
             .queue
             .front_mut()
             .filter(|command| command.sent == Some(from))
@@ -450,9 +429,8 @@ impl Space {
             return;
         };
         // Its record may have come through another archive.
-        if self
-            .log
-            .as_ref()
+        if base
+            .log()
             .is_some_and(|log| command.record_in(log).is_some())
         {
             return;
@@ -470,14 +448,14 @@ impl Space {
         let error = CommandError::from(roster_refusal(refusal));
         match refusal {
             Refusal::Stale if command.attempts < limit::ROSTER_ATTEMPTS_MAX => {
-                self.commands.progress = cx.now;
+                self.progress = cx.now;
             }
             // A sequencer that has just handed over sends the term first.
             Refusal::Busy | Refusal::NotSequencer(_) => {
                 command.not_before = retry_at;
                 command.obstacle = Some(error);
             }
-            _ => self.commands.finish(Err(error), cx),
+            _ => self.finish(Err(error), cx),
         }
     }
 
@@ -485,13 +463,14 @@ impl Space {
     /// still take itself for that, so the others get their time to answer.
     pub(super) fn on_link_refused(
         &mut self,
+        base: &SpaceBase,
         link: LinkKey,
         refusal: &Refusal,
         is_sequencer: bool,
         cx: &mut Context<'_>,
     ) {
-        let is_listed = self.lists(cx.me);
-        let Some(command) = self.commands.queue.front_mut() else {
+        let is_listed = base.lists(cx.me);
+        let Some(command) = self.queue.front_mut() else {
             return;
         };
         if command.what.link().map(LinkKey::of) != Some(link) || command.is_in_doubt || is_listed {
@@ -499,58 +478,111 @@ impl Space {
         }
         let error = roster_refusal(refusal).into();
         if matches!(refusal, Refusal::LinkClosed(_)) {
-            self.commands.finish(Err(error), cx);
+            self.finish(Err(error), cx);
         } else if is_sequencer {
             command.obstacle = Some(error);
         }
     }
 
-    pub(super) fn expire_commands(&mut self, sx: &mut SpaceContext<'_>) {
-        let cx = &mut sx.cx;
-        while let Some(command) = self.commands.queue.front()
-            && command.deadline(self.commands.progress) <= cx.now
-        {
-            let silent: Option<SessionKey> = command.sent.and_then(|to| to.stream);
-            let error = match &command.obstacle {
-                _ if command.is_in_doubt => RosterError::Unanswered.into(),
-                Some(obstacle) => obstacle.clone(),
-                None => {
-                    let cause = self
-                        .dial_failure(self.target())
-                        .unwrap_or("it does not answer");
-                    RosterError::SequencerUnreachable(cause.to_owned()).into()
-                }
-            };
-            if command.is_in_doubt {
-                self.recheck_at = None;
-            }
-            self.commands.finish(Err(error), cx);
-            if let Some(key) = silent {
-                self.close_stream(key, cx);
-            }
-        }
-    }
-
-    pub(super) fn abandon_commands(&mut self, cx: &mut Context<'_>) {
-        while let Some(command) = self.commands.queue.front() {
+    pub(super) fn abandon(&mut self, cx: &mut Context<'_>) {
+        while let Some(command) = self.queue.front() {
             let error = if command.is_in_doubt {
                 RosterError::Unanswered.into()
             } else {
                 CommandError::UnknownTopic(cx.topic)
             };
-            self.commands.finish(Err(error), cx);
+            self.finish(Err(error), cx);
         }
     }
 
-    pub(super) fn command_deadlines(&self) -> Vec<Instant> {
-        let first = self.commands.queue.front().into_iter();
+    pub(super) fn deadlines(&self) -> Vec<Instant> {
+        let first = self.queue.front().into_iter();
         let times = |command: &Command| {
             [
-                command.deadline(self.commands.progress),
+                command.deadline(self.progress),
                 command.not_before,
                 command.witnesses_until,
             ]
         };
         first.flat_map(times).collect()
+    }
+
+    pub(super) fn refuse(
+        &mut self,
+        base: &SpaceBase,
+        to: Submitter,
+        refusal: Refusal,
+        cx: &mut Context<'_>,
+    ) {
+        let id = to.id;
+        match to.stream {
+            // Of the refusals that it can read, this one also sends it to the owner.
+            Some(key) if refusal == Refusal::NeedsUpgrade && base.streams.is_outdated(key) => {
+                self.refuse(base, to, Refusal::Incomplete, cx);
+            }
+            Some(key) => base
+                .streams
+                .send(key, Exchange::Refused { id, refusal }, cx),
+            None => self.on_refused(base, to, &refusal, cx),
+        }
+    }
+}
+
+fn submit(base: &mut SpaceBase, to: Submitter, submission: Submission, cx: &mut Context<'_>) {
+    let id = to.id;
+    match to.stream {
+        Some(key) => {
+            // The server may be on the other side of a fork. The term then ends the branch that it continues.
+            if let (Submission::Term(_, Handover::Skipped), Some(log)) = (&submission, base.log())
+                && log.fork().is_some()
+            {
+                let records = log.records().to_vec();
+                let is_last = false;
+                base.streams
+                    .send(key, Exchange::Records { records, is_last }, cx);
+            }
+            base.streams
+                .send(key, Exchange::Submit { id, submission }, cx);
+        }
+        None => base.inbox.push_back(Item::Submission(
+            to,
+            Box::new(submission),
+            Preparation::None,
+        )),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use crate::{Output, fixture::Fixture};
+
+    #[test]
+    fn a_command_that_was_never_sent_expires_with_the_cause() {
+        let mut fixture = Fixture::closed();
+        let base = SpaceBase::new(fixture.setup.ticket.clone(), None);
+        let mut commands = Commands::default();
+        commands.queue(
+            &base,
+            CommandId(1),
+            RosterCommand::UPGRADE,
+            &mut SpaceContext {
+                cx: fixture.cx(),
+                topics: &mut BTreeMap::new(),
+            },
+        );
+        assert!(commands.expire_first(None, &mut fixture.cx()).is_none());
+        fixture.now.at = fixture.now.at.after(limit::ROSTER_COMMAND_WAIT);
+        assert!(
+            !commands
+                .expire_first(Some("no route"), &mut fixture.cx())
+                .unwrap()
+                .is_in_doubt
+        );
+        assert!(
+            matches!(&fixture.take_outputs()[..], [Output::Reply { result: Err(error), .. }] if error.to_string().contains("no route"))
+        );
     }
 }

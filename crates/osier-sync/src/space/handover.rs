@@ -6,29 +6,35 @@
 use osier_core::{Instant, NodeId};
 use osier_roster::{Exchange, Handover, Refusal, Submission, Term};
 
-use super::{
-    Space, SpaceContext,
-    inbox::{Item, Submitter},
-    office::{Preparation, sequencer},
-};
 use crate::{
     context::Context,
     input::SessionKey,
     limit::{RESIGNATION_LASTS, TAKEOVER_WAIT},
-    topic::{Topic, closed::Directive},
+    space::{
+        base::SpaceBase,
+        context::{SpaceContext, sequencer},
+        inbox::{Item, Preparation, Submitter},
+    },
+    topic::{Topic, authority::roster::Freeze, closed::Directive},
 };
+
+#[derive(Debug, Default)]
+pub(crate) struct Handovers {
+    takeover: Option<Takeover>,
+    resignation: Option<Resignation>,
+}
 
 /// The new sequencer's side.
 #[derive(Debug)]
-pub(super) struct Takeover {
+struct Takeover {
     from: Submitter,
     term: Term,
-    stage: Stage,
+    stage: TakeoverStage,
     until: Instant,
 }
 
 #[derive(Debug)]
-enum Stage {
+enum TakeoverStage {
     Unasked,
     Asked(SessionKey),
     Answered(SessionKey, Result<(), Refusal>),
@@ -37,35 +43,41 @@ enum Stage {
 
 /// The old sequencer's side.
 #[derive(Debug)]
-pub(super) struct Resignation {
+struct Resignation {
     /// The stream that waits for the answer.
     unanswered: Option<SessionKey>,
     until: Instant,
 }
 
-impl Space {
+impl Handovers {
     pub(super) fn begin_takeover(&mut self, from: Submitter, term: Term, now: Instant) {
         self.takeover = Some(Takeover {
             from,
             term,
-            stage: Stage::Unasked,
+            stage: TakeoverStage::Unasked,
             until: now.after(TAKEOVER_WAIT),
         });
     }
 
     pub(super) fn on_resigned(&mut self, key: SessionKey, result: Result<(), Refusal>) {
         if let Some(takeover) = &mut self.takeover
-            && matches!(takeover.stage, Stage::Asked(asked) if asked == key)
+            && matches!(takeover.stage, TakeoverStage::Asked(asked) if asked == key)
         {
-            takeover.stage = Stage::Answered(key, result);
+            takeover.stage = TakeoverStage::Answered(key, result);
         }
     }
 
-    pub(super) fn on_resign(&mut self, key: SessionKey, term: &Term, cx: &mut Context<'_>) {
-        let (Some(stream), Some(log)) = (self.streams.get(&key), &self.log) else {
+    pub(super) fn on_resign(
+        &mut self,
+        base: &SpaceBase,
+        key: SessionKey,
+        term: &Term,
+        cx: &mut Context<'_>,
+    ) {
+        let (Some(stream), Some(log)) = (base.streams.get(key), base.log()) else {
             return;
         };
-        if stream.peer != term.draft().sequencer.node {
+        if stream.peer() != term.draft().sequencer.node {
             return;
         }
         match sequencer(log, cx).check_resignation(term) {
@@ -75,87 +87,54 @@ impl Space {
                     until: cx.now.after(RESIGNATION_LASTS),
                 });
             }
-            Err(refusal) => self.send(key, Exchange::Resigned(Err(refusal)), cx),
+            Err(refusal) => base.streams.send(key, Exchange::Resigned(Err(refusal)), cx),
         }
     }
 
-    pub(super) fn advance_handover(&mut self, sx: &mut SpaceContext<'_>) {
-        let Some(old) = self.log.as_ref().map(|log| log.roster().sequencer()) else {
-            return;
-        };
+    /// Runs while no change is under way. Returns the refusal of a takeover that has failed.
+    pub(super) fn advance(
+        &mut self,
+        base: &mut SpaceBase,
+        sx: &mut SpaceContext<'_>,
+    ) -> Option<(Submitter, Refusal)> {
+        let old = base.log()?.roster().sequencer();
         let now = sx.cx.now;
         self.resignation
             .take_if(|resignation| resignation.until <= now || old != sx.cx.me);
         if self.resignation.is_some() {
-            self.update_freeze(sx);
+            base.set_freeze(
+                Freeze {
+                    is_total: true,
+                    ..Freeze::default()
+                },
+                sx,
+            );
         }
         if let Some(resignation) = &mut self.resignation
             && resignation.unanswered.is_some()
-            && sx.all_are(self.topics.iter().copied(), Topic::has_settled_freeze)
+            && sx.all_are(base.topics().iter().copied(), Topic::has_settled_freeze)
             && let Some(key) = resignation.unanswered.take()
         {
-            self.send(key, Exchange::Resigned(Ok(())), &mut sx.cx);
+            base.streams
+                .send(key, Exchange::Resigned(Ok(())), &mut sx.cx);
         }
-        let Some(mut takeover) = self.takeover.take() else {
-            return;
-        };
-        match self.advance_takeover(&mut takeover, old, sx) {
+        let mut takeover = self.takeover.take()?;
+        match advance_takeover(base, &mut takeover, old, sx) {
             Ok(false) => self.takeover = Some(takeover),
             Ok(true) => {
                 let submission = Box::new(Submission::Term(takeover.term, Handover::Drained));
-                self.inbox.push_back(Item::Submission(
+                base.inbox.push_back(Item::Submission(
                     takeover.from,
                     submission,
                     Preparation::Drained,
                 ));
             }
-            Err(refusal) => self.refuse(takeover.from, refusal, &mut sx.cx),
+            Err(refusal) => return Some((takeover.from, refusal)),
         }
+        None
     }
 
-    /// Returns whether the old sequencer is drained.
-    fn advance_takeover(
-        &self,
-        takeover: &mut Takeover,
-        old: NodeId,
-        sx: &mut SpaceContext<'_>,
-    ) -> Result<bool, Refusal> {
-        let now = sx.cx.now;
-        if takeover.until <= now {
-            return Err(Refusal::NotHandedOver);
-        }
-        match &takeover.stage {
-            Stage::Unasked => {
-                if let Some(key) = self.level_stream(old) {
-                    self.send(key, Exchange::Resign(takeover.term.clone()), &mut sx.cx);
-                    takeover.stage = Stage::Asked(key);
-                }
-            }
-            // It may have restarted, and forgotten that it has resigned.
-            Stage::Asked(key) | Stage::Answered(key, _) | Stage::Draining(key, _)
-                if !self.streams.contains_key(key) =>
-            {
-                return Err(Refusal::NotHandedOver);
-            }
-            Stage::Asked(_) => {}
-            Stage::Answered(_, Err(refusal)) => return Err(refusal.clone()),
-            Stage::Answered(key, Ok(())) => {
-                takeover.stage = Stage::Draining(*key, now);
-                self.direct_all(&Directive::Resync, sx);
-                // A space without topics has no further event to wait for.
-                return self.advance_takeover(takeover, old, sx);
-            }
-            Stage::Draining(_, since) => {
-                let listed = self.log.iter().flat_map(|log| log.roster().topics().keys());
-                return Ok(sx.all_are(listed.copied(), |topic| {
-                    topic.has_drained_since(old, *since)
-                }));
-            }
-        }
-        Ok(false)
-    }
-
-    pub(super) fn handover_deadlines(&self) -> impl Iterator<Item = Instant> {
+    pub(super) fn deadlines(&self) -> impl Iterator<Item = Instant> {
         let takeover = self.takeover.as_ref().map(|takeover| takeover.until);
         let resignation = self
             .resignation
@@ -163,4 +142,60 @@ impl Space {
             .map(|resignation| resignation.until);
         takeover.into_iter().chain(resignation)
     }
+
+    pub(super) const fn is_under_way(&self) -> bool {
+        self.takeover.is_some() || self.resignation.is_some()
+    }
+
+    pub(super) const fn has_resigned(&self) -> bool {
+        self.resignation.is_some()
+    }
+}
+
+/// Returns whether the old sequencer is drained.
+fn advance_takeover(
+    base: &SpaceBase,
+    takeover: &mut Takeover,
+    old: NodeId,
+    sx: &mut SpaceContext<'_>,
+) -> Result<bool, Refusal> {
+    let now = sx.cx.now;
+    if takeover.until <= now {
+        return Err(Refusal::NotHandedOver);
+    }
+    match &takeover.stage {
+        TakeoverStage::Unasked => {
+            if let Some(key) = base.streams.level_stream(old) {
+                base.streams
+                    .send(key, Exchange::Resign(takeover.term.clone()), &mut sx.cx);
+                takeover.stage = TakeoverStage::Asked(key);
+            }
+        }
+        // It may have restarted, and forgotten that it has resigned.
+        TakeoverStage::Asked(key)
+        | TakeoverStage::Answered(key, _)
+        | TakeoverStage::Draining(key, _)
+            if !base.streams.contains(*key) =>
+        {
+            return Err(Refusal::NotHandedOver);
+        }
+        TakeoverStage::Asked(_) => {}
+        TakeoverStage::Answered(_, Err(refusal)) => return Err(refusal.clone()),
+        TakeoverStage::Answered(key, Ok(())) => {
+            takeover.stage = TakeoverStage::Draining(*key, now);
+            base.direct_all(&Directive::Resync, sx);
+            // A space without topics has no further event to wait for.
+            return advance_takeover(base, takeover, old, sx);
+        }
+        TakeoverStage::Draining(_, since) => {
+            let listed = base
+                .log()
+                .into_iter()
+                .flat_map(|log| log.roster().topics().keys());
+            return Ok(sx.all_are(listed.copied(), |topic| {
+                topic.has_drained_since(old, *since)
+            }));
+        }
+    }
+    Ok(false)
 }

@@ -4,30 +4,22 @@ use std::borrow::Cow;
 
 use osier_core::{NodeId, TopicId};
 use osier_roster::{
-    Amendment, Halt, Handover, Log, Record, Refusal, Request, Revision, Sequenced, Sequencer,
-    Submission, Term,
+    Amendment, Halt, Handover, Log, Record, Refusal, Request, Revision, Sequenced, Submission, Term,
 };
 
-use super::{CAN_SEQUENCE, Space, SpaceContext, inbox::Effects};
 use crate::{
     context::Context,
+    space::{
+        base::SpaceBase,
+        context::{CAN_SEQUENCE, SpaceContext, sequencer},
+        handover::Handovers,
+        inbox::{Effects, Preparation},
+    },
     topic::{Topic, closed::Directive},
 };
 
-/// What has been done for a submission since it first came up.
 #[derive(Debug)]
-pub(super) enum Preparation {
-    None,
-    /// The chains were read, and their devices are frozen.
-    Cuts(Vec<Revision>),
-    /// The former sequencer has resigned, and was drained.
-    Drained,
-    /// The owner has sent the side of a fork that its term continues.
-    Branch(Vec<Record>),
-}
-
-#[derive(Debug)]
-pub(super) enum Decision {
+pub(crate) enum Decision {
     /// It is a retry.
     Known,
     Append(Vec<Record>),
@@ -37,161 +29,156 @@ pub(super) enum Decision {
     TakeOver(Term),
 }
 
-impl Space {
-    pub(super) fn decide(
-        &self,
-        log: Option<&Log>,
-        (submission, preparation): (&Submission, Preparation),
-        effects: &mut Effects,
-        sx: &SpaceContext<'_>,
-    ) -> Result<Decision, Refusal> {
-        let me = sx.cx.me;
-        if !CAN_SEQUENCE || !sx.all_are([sx.cx.topic], |control| control.acts_as_archive(me)) {
-            return Err(Refusal::NotSequencer(me));
-        }
-        match (submission, log) {
-            (Submission::Term(term, _), None) => self.found(term, effects, &sx.cx),
-            (Submission::Request(_), None) => Err(Refusal::NotSequencer(me)),
-            (Submission::Request(request), Some(log)) => {
-                self.decide_request(log, (request, preparation), effects, sx)
-            }
-            (Submission::Term(term, handover), Some(log)) => {
-                self.decide_term(log, (term, *handover, preparation), effects, sx)
-            }
-        }
+pub(super) fn decide(
+    base: &SpaceBase,
+    handovers: &Handovers,
+    log: Option<&Log>,
+    (submission, preparation): (&Submission, Preparation),
+    effects: &mut Effects,
+    sx: &SpaceContext<'_>,
+) -> Result<Decision, Refusal> {
+    let me = sx.cx.me;
+    if !CAN_SEQUENCE || !sx.all_are([sx.cx.topic], Topic::acts_as_archive) {
+        return Err(Refusal::NotSequencer(me));
     }
-
-    fn found(
-        &self,
-        term: &Term,
-        effects: &mut Effects,
-        cx: &Context<'_>,
-    ) -> Result<Decision, Refusal> {
-        let record = Record::of_term(cx.secret, term.clone());
-        if record.hash() != self.first_record() || Log::found(record.clone()).is_err() {
-            return Err(Refusal::NotSequencer(cx.me));
+    match (submission, log) {
+        (Submission::Term(term, _), None) => found(base, term, effects, &sx.cx),
+        (Submission::Request(_), None) => Err(Refusal::NotSequencer(me)),
+        (Submission::Request(request), Some(log)) => {
+            decide_request(handovers, log, (request, preparation), effects, sx)
         }
-        effects.created.push(cx.topic);
-        effects.directives.push((cx.topic, Directive::Found));
-        Ok(Decision::Append(vec![record]))
-    }
-
-    fn decide_request(
-        &self,
-        log: &Log,
-        (request, preparation): (&Request, Preparation),
-        effects: &mut Effects,
-        sx: &SpaceContext<'_>,
-    ) -> Result<Decision, Refusal> {
-        // A sequencer signs nothing unasked. After a rollback, any record would fork the roster.
-        let mut records = Vec::from_iter(sequencer(log, &sx.cx).expire_before(request));
-        let mut log = Cow::Borrowed(log);
-        if !records.is_empty() {
-            log.to_mut()
-                .offer(&records)
-                .expect("a sequencer writes only valid records");
+        (Submission::Term(term, handover), Some(log)) => {
+            decide_term(handovers, log, (term, *handover, preparation), effects, sx)
         }
-        let log = &*log;
-        let sequencer = sequencer(log, &sx.cx);
-        let cuts = match preparation {
-            Preparation::Cuts(cuts) => cuts,
-            Preparation::None | Preparation::Drained | Preparation::Branch(_) => Vec::new(),
-        };
-        let cut_of = |topic, device| {
-            revision_among(&cuts, (topic, device))
-                .map(|revision| revision.cut.clone())
-                .unwrap_or_default()
-        };
-        let sequenced = sequencer.sequence(request, &cut_of);
-        if matches!(sequenced, Ok(Sequenced::Known(_))) {
-            return Ok(Decision::Known);
-        }
-        // Any other refusal may be due to the records that a restore has lost.
-        if !matches!(sequenced, Err(Refusal::NotSequencer(_) | Refusal::Forked)) {
-            self.require_office(log, sx)?;
-        }
-        let (Sequenced::New(record) | Sequenced::Known(record)) = sequenced?;
-        let writers = sequencer.writers_ended_by(request);
-        if writers
-            .iter()
-            .any(|writer| revision_among(&cuts, *writer).is_none())
-        {
-            require_complete(writers.iter().map(|(topic, _)| *topic), sx)?;
-            return Ok(Decision::Cut(request.clone(), writers));
-        }
-        effects
-            .cut_devices
-            .extend(writers.iter().map(|(_, device)| *device));
-        records.push(record);
-        Ok(Decision::Append(records))
-    }
-
-    fn decide_term(
-        &self,
-        log: &Log,
-        (term, handover, preparation): (&Term, Handover, Preparation),
-        effects: &mut Effects,
-        sx: &SpaceContext<'_>,
-    ) -> Result<Decision, Refusal> {
-        let sequencer = sequencer(log, &sx.cx);
-        let is_drained = matches!(preparation, Preparation::Drained);
-        let mut records = match preparation {
-            Preparation::Branch(branch) if handover == Handover::Skipped => {
-                sequencer.begin_term_on(branch, term)?
-            }
-            _ => match sequencer.begin_term(term)? {
-                Sequenced::New(record) => vec![record],
-                Sequenced::Known(_) => return Ok(Decision::Known),
-            },
-        };
-        if self.takeover.is_some() || self.resignation.is_some() {
-            return Err(Refusal::Busy);
-        }
-        let control = sx.cx.topic;
-        let topics = || log.roster().topics().keys().copied().chain([control]);
-        match handover {
-            Handover::Drained if log.roster().sequencer() == sx.cx.me => {
-                require_complete([control], sx)?;
-            }
-            Handover::Drained if is_drained => {}
-            Handover::Drained => {
-                // The old sequencer takes no entries meanwhile, so the bulk must be here already.
-                if !sx.all_are(topics(), Topic::has_everything) {
-                    return Err(Refusal::Busy);
-                }
-                return Ok(Decision::TakeOver(term.clone()));
-            }
-            Handover::Skipped => effects
-                .directives
-                .push((control, Directive::Declare(sx.cx.wall))),
-            Handover::DeclaredLost => {
-                if !sx.all_are(topics(), |_| true) {
-                    return Err(Refusal::Busy);
-                }
-                effects
-                    .directives
-                    .extend(topics().map(|topic| (topic, Directive::Declare(sx.cx.wall))));
-            }
-        }
-        records.extend(loss_with(log, &records, handover, &sx.cx));
-        Ok(Decision::Append(records))
-    }
-
-    /// A sequencer that may have lost records would sign a second one for their position.
-    pub(super) fn require_office(&self, log: &Log, sx: &SpaceContext<'_>) -> Result<(), Refusal> {
-        if self.resignation.is_some() || log.halt() == Some(Halt::Superseded) {
-            return Err(Refusal::Busy);
-        }
-        require_complete([sx.cx.topic], sx)
     }
 }
 
-pub(super) const fn sequencer<'a>(log: &'a Log, cx: &Context<'a>) -> Sequencer<'a> {
-    Sequencer {
-        log,
-        secret: cx.secret,
-        now: cx.wall,
+fn found(
+    base: &SpaceBase,
+    term: &Term,
+    effects: &mut Effects,
+    cx: &Context<'_>,
+) -> Result<Decision, Refusal> {
+    let record = Record::of_term(cx.secret, term.clone());
+    if record.hash() != base.first_record() || Log::found(record.clone()).is_err() {
+        return Err(Refusal::NotSequencer(cx.me));
     }
+    effects.created.push(cx.topic);
+    effects.directives.push((cx.topic, Directive::Found));
+    Ok(Decision::Append(vec![record]))
+}
+
+fn decide_request(
+    handovers: &Handovers,
+    log: &Log,
+    (request, preparation): (&Request, Preparation),
+    effects: &mut Effects,
+    sx: &SpaceContext<'_>,
+) -> Result<Decision, Refusal> {
+    // A sequencer signs nothing unasked. After a rollback, any record would fork the roster.
+    let mut records = Vec::from_iter(sequencer(log, &sx.cx).expire_before(request));
+    let mut log = Cow::Borrowed(log);
+    if !records.is_empty() {
+        log.to_mut()
+            .offer(&records)
+            .expect("a sequencer writes only valid records");
+    }
+    let log = &*log;
+    let sequencer = sequencer(log, &sx.cx);
+    let cuts = match preparation {
+        Preparation::Cuts(cuts) => cuts,
+        Preparation::None | Preparation::Drained | Preparation::Branch(_) => Vec::new(),
+    };
+    let cut_of = |topic, device| {
+        revision_among(&cuts, (topic, device))
+            .map(|revision| revision.cut.clone())
+            .unwrap_or_default()
+    };
+    let sequenced = sequencer.sequence(request, &cut_of);
+    if matches!(sequenced, Ok(Sequenced::Known(_))) {
+        return Ok(Decision::Known);
+    }
+    // Any other refusal may be due to the records that a restore has lost.
+    if !matches!(sequenced, Err(Refusal::NotSequencer(_) | Refusal::Forked)) {
+        require_office(handovers, log, sx)?;
+    }
+    let (Sequenced::New(record) | Sequenced::Known(record)) = sequenced?;
+    let writers = sequencer.writers_ended_by(request);
+    if writers
+        .iter()
+        .any(|writer| revision_among(&cuts, *writer).is_none())
+    {
+        require_complete(writers.iter().map(|(topic, _)| *topic), sx)?;
+        return Ok(Decision::Cut(request.clone(), writers));
+    }
+    effects
+        .cut_devices
+        .extend(writers.iter().map(|(_, device)| *device));
+    records.push(record);
+    Ok(Decision::Append(records))
+}
+
+fn decide_term(
+    handovers: &Handovers,
+    log: &Log,
+    (term, handover, preparation): (&Term, Handover, Preparation),
+    effects: &mut Effects,
+    sx: &SpaceContext<'_>,
+) -> Result<Decision, Refusal> {
+    let sequencer = sequencer(log, &sx.cx);
+    let is_drained = matches!(preparation, Preparation::Drained);
+    let mut records = match preparation {
+        Preparation::Branch(branch) if handover == Handover::Skipped => {
+            sequencer.begin_term_on(branch, term)?
+        }
+        _ => match sequencer.begin_term(term)? {
+            Sequenced::New(record) => vec![record],
+            Sequenced::Known(_) => return Ok(Decision::Known),
+        },
+    };
+    if handovers.is_under_way() {
+        return Err(Refusal::Busy);
+    }
+    let control = sx.cx.topic;
+    let topics = || log.roster().topics().keys().copied().chain([control]);
+    match handover {
+        Handover::Drained if log.roster().sequencer() == sx.cx.me => {
+            require_complete([control], sx)?;
+        }
+        Handover::Drained if is_drained => {}
+        Handover::Drained => {
+            // The old sequencer takes no entries meanwhile, so the bulk must be here already.
+            if !sx.all_are(topics(), Topic::has_everything) {
+                return Err(Refusal::Busy);
+            }
+            return Ok(Decision::TakeOver(term.clone()));
+        }
+        Handover::Skipped => effects
+            .directives
+            .push((control, Directive::Declare(sx.cx.wall))),
+        Handover::DeclaredLost => {
+            if !sx.all_are(topics(), |_| true) {
+                return Err(Refusal::Busy);
+            }
+            effects
+                .directives
+                .extend(topics().map(|topic| (topic, Directive::Declare(sx.cx.wall))));
+        }
+    }
+    records.extend(loss_with(log, &records, handover, &sx.cx));
+    Ok(Decision::Append(records))
+}
+
+/// A sequencer that may have lost records would sign a second one for their position.
+pub(super) fn require_office(
+    handovers: &Handovers,
+    log: &Log,
+    sx: &SpaceContext<'_>,
+) -> Result<(), Refusal> {
+    if handovers.has_resigned() || log.halt() == Some(Halt::Superseded) {
+        return Err(Refusal::Busy);
+    }
+    require_complete([sx.cx.topic], sx)
 }
 
 /// A cut made from part of a topic would withdraw entries that were confirmed.
@@ -202,7 +189,7 @@ fn require_complete(
     for id in topics {
         // A new topic is opened a moment after its record.
         let topic = sx.topics.get(&id).ok_or(Refusal::Busy)?;
-        if !topic.vouches_for_itself(sx.cx.me) {
+        if !topic.vouches_for_itself() {
             return Err(Refusal::Incomplete);
         }
     }

@@ -1,4 +1,4 @@
-//! Which entries are live (`CMP-50`), and fetching them while the topic stays synced (`GOS-20`).
+//! Which entries are live (`CMP-50`), and whether a gap may wait for one while the topic stays synced (`GOS-20`).
 //!
 //! An entry that is too large for gossip comes by a session, as history does. Applications must
 //! still notify of it, and must not show a spinner for it.
@@ -6,14 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{Entry, EntryHash, Instant, NodeId, Seq, Timestamp, Verified};
-use osier_session::Lsn;
-use osier_status::{EntryPhase, SyncEvent};
 
-use super::Topic;
-use crate::{context::Context, limit, output::Output, schedule::TopicTimer};
+use crate::limit;
 
 #[derive(Debug)]
-pub(super) struct Live {
+pub(crate) struct Live {
     presence: Presence,
     /// The first entry of each author that gossip has shown while this node was present. It tells
     /// new entries from old ones even if the author's clock is behind.
@@ -21,7 +18,7 @@ pub(super) struct Live {
     /// When a large entry was last announced while the topic was synced.
     announced: Option<Instant>,
     /// Since when holes have waited for a quiet fetch.
-    pub(super) holes_deferred: Option<Instant>,
+    holes_deferred: Option<Instant>,
 }
 
 /// Whether this node is following the topic as it is written, and since when by the wall clock.
@@ -91,96 +88,51 @@ impl Live {
         let live = entries.iter().filter(is_live);
         live.map(|entry| entry.hash()).collect()
     }
+
+    pub(super) const fn note_announcement(&mut self, now: Instant) {
+        self.announced = Some(now);
+    }
+
+    /// Whether an announced entry explains a sign of loss that has waited since `deferred`.
+    pub(super) fn explains(&self, deferred: Option<Instant>, now: Instant) -> bool {
+        match deferred {
+            Some(since) => now.since(since) < limit::QUIET_FETCH_MAX,
+            None => self
+                .announced
+                .is_some_and(|at| now.since(at) < limit::ANNOUNCEMENT_EXPLAINS_FOR),
+        }
+    }
+
+    pub(super) fn defer_holes(&mut self, now: Instant) {
+        self.holes_deferred.get_or_insert(now);
+    }
+
+    pub(super) const fn end_deferral(&mut self) {
+        self.holes_deferred = None;
+    }
+
+    pub(super) const fn holes_deferred(&self) -> Option<Instant> {
+        self.holes_deferred
+    }
 }
 
-impl Topic {
-    /// Tells watchers of new entries, with one event for each run of the same phase.
-    pub(super) fn emit_appended(
-        &self,
-        appended: &[(Lsn, EntryHash)],
-        is_live: impl Fn(&EntryHash) -> bool,
-        cx: &mut Context<'_>,
-    ) {
-        for run in appended.chunk_by(|(_, one), (_, next)| is_live(one) == is_live(next)) {
-            let (from, first) = run[0];
-            let (upto, _) = run[run.len() - 1];
-            let phase = if is_live(&first) {
-                EntryPhase::Live
-            } else {
-                EntryPhase::Backfill
-            };
-            // The log may go further, but a watcher must not read on before it knows the phases.
-            cx.push(Output::Emit {
-                topic: self.id(),
-                upto,
-                event: SyncEvent::Appended { from, upto, phase },
-            });
-        }
-    }
+#[cfg(test)]
+mod tests {
+    use osier_core::testing::Chain;
 
-    /// Records that `signer` has announced an entry that is too large for gossip.
-    pub(super) fn on_announce(&mut self, signer: NodeId, author: NodeId, seq: Seq, now: Instant) {
-        // Nothing else proves that the entry exists, so only its author's word counts.
-        if signer == author {
-            self.live.heard(author, seq);
-        }
-        if self.completion.is_synced() {
-            self.live.announced = Some(now);
-        }
-    }
+    use super::*;
+    use crate::fixture::{OWNER, node};
 
-    /// Whether a sign of loss that has waited since `deferred` may wait on, because an announced
-    /// entry explains it.
-    fn may_defer(&self, deferred: Option<Instant>, now: Instant) -> bool {
-        let is_explained = |at| now.since(at) < limit::ANNOUNCEMENT_EXPLAINS_FOR;
-        self.completion.is_synced()
-            && match deferred {
-                Some(since) => now.since(since) < limit::QUIET_FETCH_MAX,
-                None => self.live.announced.is_some_and(is_explained),
-            }
-    }
-
-    /// Answers a trusted peer's claim with a session that leaves the topic synced. Returns `false`
-    /// if the topic must fall behind instead. The claim stays until the session has drained.
-    pub(super) fn fetch_quietly(&mut self, node: NodeId, cx: &mut Context<'_>) -> bool {
-        let deferred = self.peer_mut(node, cx.now).comparison.deferred;
-        if !self.may_defer(deferred, cx.now) {
-            return false;
-        }
-        let may_ask = self.has_room_to_ask(node, cx.now);
-        let peer = self.peer_mut(node, cx.now);
-        peer.comparison.deferred.get_or_insert(cx.now);
-        if may_ask {
-            self.open_quiet_session(node, cx);
-        }
-        true
-    }
-
-    /// Opens a session that expects a difference, and so leaves the topic synced.
-    pub(super) fn open_quiet_session(&mut self, node: NodeId, cx: &mut Context<'_>) {
-        let verifies = self.peer_mut(node, cx.now).proof().is_some();
-        self.open_session(node, verifies, cx);
-        if let Some(session) = &mut self.peer_mut(node, cx.now).session {
-            session.is_quiet = true;
-        }
-    }
-
-    /// Whether a claim has waited too long for its quiet fetch.
-    pub(super) fn is_quiet_fetch_overdue(&self, node: NodeId, now: Instant) -> bool {
-        let peer = self.peers.get(&node);
-        let deferred = peer.and_then(|peer| peer.comparison.deferred);
-        deferred.is_some() && !self.may_defer(deferred, now)
-    }
-
-    /// Gives a quiet fetch time to close the holes. Returns `false` if the topic must fall behind
-    /// instead.
-    pub(super) fn defer_holes(&mut self, cx: &mut Context<'_>) -> bool {
-        if !self.may_defer(self.live.holes_deferred, cx.now) {
-            self.live.holes_deferred = None;
-            return false;
-        }
-        self.live.holes_deferred.get_or_insert(cx.now);
-        cx.wake_at(TopicTimer::Holes, cx.now.after(limit::BEHIND_SETTLE));
-        true
+    #[test]
+    fn an_entry_with_an_old_date_is_live_only_if_gossip_has_shown_it() {
+        let now = Timestamp::from_millis(9_000);
+        let entries = [Chain::new(OWNER).at(1_000).next(b"late")];
+        let mut live = Live::new(now);
+        live.on_synced(now);
+        assert!(live.among(&entries, now).is_empty());
+        live.heard(node(OWNER), Seq::FIRST);
+        assert_eq!(live.among(&entries, now).len(), 1);
+        live.on_away();
+        assert!(live.among(&entries, now).is_empty());
     }
 }

@@ -1,6 +1,6 @@
 //! Checks that a marker belongs to this session (`CMP-6`) and is consistent (`CMP-7`).
 
-use osier_core::{EntryHash, KeyCache, NodeId, RequestId, SessionId, Signed, TopicId};
+use osier_core::{EntryHash, KeyCache, SessionId, Signed};
 
 use super::super::{ClientConfig, Granted};
 use crate::{
@@ -13,15 +13,6 @@ use crate::{
     },
 };
 
-/// The fields that tie a marker of either kind to one session.
-struct Binding {
-    signer: NodeId,
-    topic: TopicId,
-    session: SessionId,
-    requester: NodeId,
-    request: RequestId,
-}
-
 impl Granted {
     /// Returns the marker's content if it is validly signed and matches the handshake.
     pub(in crate::client) fn open_marker(
@@ -31,14 +22,10 @@ impl Granted {
     ) -> Result<HistorySyncComplete, Fault> {
         let verified = signed.verify(&mut KeyCache::new());
         let (signer, marker) = verified.map_err(|_| Violation::MarkerSignature)?;
-        let binding = Binding {
-            signer,
-            topic: marker.topic,
-            session: marker.session,
-            requester: marker.requester,
-            request: marker.request,
-        };
-        self.check_binding(&binding, config)?;
+        config.check_signer(signer)?;
+        config.check_topic(marker.topic)?;
+        self.check_session(marker.session)?;
+        config.check_request(marker.requester, marker.request)?;
         // The difference was computed against the snapshot that `HelloAck` announced. A marker for
         // any other snapshot would vouch for entries that were never compared.
         let covers = &marker.covers;
@@ -68,35 +55,18 @@ impl Granted {
         signed: Signed<HistorySyncFailed>,
         config: &ClientConfig,
     ) -> Result<FailureReason, Fault> {
-        let verified = signed
-            .verify(&mut KeyCache::new())
-            .map_err(|_| Violation::MarkerSignature)?;
-        let binding = Binding {
-            signer: verified.signer(),
-            topic: verified.topic,
-            session: verified.session,
-            requester: verified.requester,
-            request: verified.request,
-        };
-        self.check_binding(&binding, config)?;
-        Ok(verified.reason)
+        let failure = config.open(signed, &mut KeyCache::new())?;
+        config.check_topic(failure.topic)?;
+        self.check_session(failure.session)?;
+        config.check_request(failure.requester, failure.request)?;
+        Ok(failure.reason)
     }
 
-    fn check_binding(&self, binding: &Binding, config: &ClientConfig) -> Result<(), Violation> {
-        // A valid signature shows only that somebody signed the marker at some time. The request
-        // id is our own choice, so a marker from an earlier session cannot be replayed here.
-        if binding.signer != config.provider {
-            Err(Violation::MarkerSigner)
-        } else if binding.topic != config.topic {
-            Err(Violation::MarkerTopic)
-        } else if binding.session != self.ack.session {
-            Err(Violation::MarkerSession)
-        } else if binding.requester != config.me {
-            Err(Violation::MarkerRequester)
-        } else if binding.request != config.request {
-            Err(Violation::MarkerRequest)
-        } else {
+    fn check_session(&self, session: SessionId) -> Result<(), Violation> {
+        if session == self.ack.session {
             Ok(())
+        } else {
+            Err(Violation::MarkerSession)
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::{
     marker::HistorySyncComplete,
     message::{Mode, Window},
     refresh::{Matched, RefreshMarker},
-    version::WIRE_VERSION_REFRESH,
+    version::RequestKind,
 };
 
 /// Witness that count, last entry and set sum match (`CMP-8`).
@@ -114,7 +114,7 @@ impl Evidence {
                 0
             },
             resume: None,
-            version: WIRE_VERSION_REFRESH,
+            version: RequestKind::Refresh.number(),
             completeness: marker.completeness.clone(),
             text_asked: Lsn::START,
             own_entries_held: Vec::new(),

@@ -2,14 +2,14 @@
 
 use super::*;
 use crate::{
-    WIRE_VERSION_AUDIT,
+    CAPABILITY_AUDIT, RequestKind,
     limit::{AUDIT_ENTRIES_MAX, AUDIT_SPAN_ENTRIES_MAX},
 };
 
 /// All that the cache holds is older than the provider's newest messages.
 fn outgrown(held: &[Verified<Entry>], served: &[Verified<Entry>]) -> Case {
     let mut case = Case::new(Some(1), held, &[served, &theirs()].concat());
-    case.version = WIRE_VERSION_AUDIT;
+    case.version = CAPABILITY_AUDIT;
     case
 }
 
@@ -63,7 +63,7 @@ fn own_text_is_erased_only_if_the_provider_has_had_it() {
 #[test]
 fn a_restored_provider_without_audits_is_offered_everything() {
     let mut case = lacking_one();
-    case.version = crate::WIRE_VERSION_REFRESH;
+    case.version = crate::RequestKind::Refresh.number();
     case.pair.completeness = Completeness::Partial;
     assert_eq!(case.run().ingested.len(), 2);
 }

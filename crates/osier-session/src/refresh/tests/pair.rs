@@ -4,7 +4,7 @@ use osier_core::{Checkpoint, Currency, StateHash, StoreId, Tips, Version};
 
 use super::*;
 use crate::{
-    Checkpoints, Evidence, PeerAddress, SessionOutput, WIRE_VERSION_AUDIT, WIRE_VERSION_REFRESH,
+    CAPABILITY_AUDIT, Checkpoints, Evidence, PeerAddress, RequestKind, SessionOutput,
     testing::MemorySource,
 };
 
@@ -92,7 +92,7 @@ impl Case {
                 own_record: None,
                 retracts_first: false,
             },
-            version: WIRE_VERSION_REFRESH,
+            version: RequestKind::Refresh.number(),
             records: Vec::new(),
             withheld: Vec::new(),
             client_stores: true,
@@ -155,8 +155,8 @@ impl Case {
 
     fn accept(&self, first: Message) -> Result<RefreshProvider, Refuse> {
         let (mut hello, _) = first.into_hello().unwrap();
-        hello.token.take_if(|_| self.version < WIRE_VERSION_AUDIT);
-        assert!(hello.asks_for_refresh());
+        hello.token.take_if(|_| self.version < CAPABILITY_AUDIT);
+        assert_eq!(hello.kind(), Some(RequestKind::Refresh));
         let mut config = self.pair.provider_config();
         config.records.clone_from(&self.records);
         RefreshProvider::accept(config, &hello, NOW)

@@ -1,50 +1,20 @@
 //! Per-peer state: reachability, the outbound session and its outcome.
 
-use osier_core::{Instant, Role, SessionId, Timestamp, TokenBucket};
-use osier_policy::{Backoff, Outcome, Phase, RefuseReason, UNTRUSTED_MARKER_TTL};
-use osier_session::{Evidence, Gossip, GossipMessage, Summary};
+use std::sync::Arc;
 
-use super::compare::Comparison;
+use osier_core::{Instant, Role, SessionId, StateHash, Timestamp, TokenBucket};
+use osier_policy::{Backoff, Heard, Outcome, Phase, RefuseReason};
+use osier_session::{Gossip, GossipMessage};
+use osier_status::ProviderOutcome;
+
 use crate::{
-    input::BatchId,
+    limit::EPHEMERAL_RECEIVED,
     proof::Drained,
     sequence::ReplayFilter,
-    topic::{completion::checkpoint::Presented, sessions::outbound::OutboundSession},
+    topic::peers::{
+        Presented, comparison::Comparison, link::SessionLink, session::OutboundSession,
+    },
 };
-
-/// The state of the connection used for sessions.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum SessionLink {
-    /// Not tried since the topic was opened.
-    Untried,
-    /// The last session was answered, and the connection has not closed since.
-    Up,
-    /// The last try failed, or the connection has closed.
-    Down {
-        /// Whether the failure was reported. Failed retries are not reported again.
-        reported: bool,
-    },
-}
-
-#[derive(Debug)]
-pub(crate) enum Stage {
-    /// Requested but not yet granted.
-    Dialing {
-        with_token: bool,
-    },
-    Streaming(Granted),
-    /// Drained, but waiting for this batch: watchers must see entries before evidence (`CMP-30`).
-    Settling(Granted, BatchId, Box<Evidence>),
-}
-
-/// The provider's answer in the handshake.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Granted {
-    pub(crate) session: SessionId,
-    pub(crate) snapshot: Summary,
-    /// Whether the provider never prunes, and so counts as a replica.
-    pub(crate) keeps_all: bool,
-}
 
 /// Progress of the current or last session, for the status.
 #[derive(Debug, Clone, Copy, Default)]
@@ -57,50 +27,50 @@ pub(crate) struct SessionProgress {
 #[derive(Debug)]
 pub(crate) struct Peer {
     /// The address that worked last comes first.
-    pub(crate) addresses: Vec<String>,
+    pub(super) addresses: Vec<String>,
     /// The last contact, by this node or by the peer that shared the address.
-    pub(crate) reached: Timestamp,
+    pub(super) reached: Timestamp,
     /// [`Peer::reached`] as it is on disk.
-    pub(crate) reached_saved: Timestamp,
-    pub(crate) presented: Option<Presented>,
+    pub(super) reached_saved: Timestamp,
+    pub(super) presented: Option<Presented>,
     /// Known from an earlier run and not compared since, so it may have new entries.
-    pub(crate) may_be_ahead: bool,
+    pub(super) may_be_ahead: bool,
     /// Whether it was asked for a slice since we last served it.
-    pub(crate) has_helped: bool,
+    pub(super) has_helped: bool,
     /// How often the present sync with it has repeated its survey (`SES-30`).
-    pub(crate) surveys_repeated: u8,
+    pub(super) surveys_repeated: u8,
     /// Whether it is a gossip neighbour.
-    pub(crate) neighbor: bool,
-    pub(crate) link: SessionLink,
-    pub(crate) outcome: Outcome<Drained>,
+    pub(super) neighbor: bool,
+    pub(super) link: SessionLink,
+    pub(super) outcome: Outcome<Drained>,
     /// The failure being retried, until the peer answers or the retry fails too.
-    pub(crate) retrying: Option<Outcome<Drained>>,
+    pub(super) retrying: Option<Outcome<Drained>>,
     /// The first unanswered request (`POL-215`). Superseded sessions do not extend the deadline.
-    pub(crate) unanswered: Option<Instant>,
+    pub(super) unanswered: Option<Instant>,
     /// Since when its retry has waited for other providers.
-    pub(crate) put_off_since: Option<Instant>,
-    pub(crate) session: Option<OutboundSession>,
-    pub(crate) progress: SessionProgress,
+    pub(super) put_off_since: Option<Instant>,
+    pub(super) session: Option<OutboundSession>,
+    pub(super) progress: SessionProgress,
     /// Self-declared, and only used for display.
-    pub(crate) claimed_role: Role,
+    pub(super) claimed_role: Role,
     /// One for watermarks and announcements, one for role messages.
     replay_filters: [ReplayFilter; 2],
-    pub(crate) backoff: Backoff,
+    pub(super) backoff: Backoff,
     /// For sessions that it has answered in vain. The failed dials of a past outage do not count here.
-    pub(crate) cut_backoff: Backoff,
+    pub(super) cut_backoff: Backoff,
     /// For sessions that it had no room for, which is usual right after an outage.
-    pub(crate) overload_backoff: Backoff,
+    pub(super) overload_backoff: Backoff,
     /// The earliest time for the next session.
-    pub(crate) retry_at: Option<Instant>,
+    pub(super) retry_at: Option<Instant>,
     pub(crate) comparison: Comparison,
     /// Rate limiter for its ephemeral items.
-    pub(crate) ephemeral: TokenBucket,
+    pub(super) ephemeral: TokenBucket,
     /// The last sign of life, which decides eviction order.
-    pub(crate) heard: Instant,
+    pub(super) heard: Instant,
 }
 
 impl Peer {
-    pub(crate) fn new(now: Instant) -> Self {
+    pub(super) fn new(now: Instant) -> Self {
         Self {
             addresses: Vec::new(),
             reached: Timestamp::default(),
@@ -130,7 +100,7 @@ impl Peer {
     }
 
     /// Replaces the outcome for a new attempt, remembering it if it was a failure.
-    pub(crate) fn begin_attempt(&mut self, outcome: Outcome<Drained>) {
+    pub(super) fn begin_attempt(&mut self, outcome: Outcome<Drained>) {
         let has_failed = !self.outcome.is_open() && self.proof().is_none();
         let previous = std::mem::replace(&mut self.outcome, outcome);
         if has_failed {
@@ -168,22 +138,9 @@ impl Peer {
         }
     }
 
-    /// Discards evidence gathered while the peer was untrusted, if it has expired (`POL-203`) or
-    /// predates a sign of loss (`CMP-216`).
-    pub(crate) fn drop_old_marker(&mut self, now: Instant, last_loss: Option<Instant>) {
-        let is_old = self.proof().is_some_and(|proof| {
-            now > proof.ended.after(UNTRUSTED_MARKER_TTL)
-                || last_loss.is_some_and(|last_loss| proof.began < last_loss)
-        });
-        if is_old {
-            self.outcome = Outcome::Unasked;
-            self.retry_at = None;
-        }
-    }
-
     /// Detects replayed gossip (`GOS-207`). Entries and checkpoints are idempotent, and ephemeral
     /// items rate-limited.
-    pub(crate) fn is_replay(&mut self, message: &GossipMessage, now: Instant) -> bool {
+    fn is_replay(&mut self, message: &GossipMessage, now: Instant) -> bool {
         let [holdings, role] = &mut self.replay_filters;
         let latest = match message.body {
             Gossip::Watermark(_) | Gossip::Announce { .. } => holdings,
@@ -207,29 +164,6 @@ impl Peer {
     /// Whether it has been reached and not lost since.
     pub(crate) fn is_reached(&self) -> bool {
         self.neighbor || self.link == SessionLink::Up
-    }
-
-    /// Called when the peer becomes unreachable. It must be drained again after it returns.
-    pub(crate) fn invalidate_evidence(&mut self) {
-        if self.proof().is_some() {
-            self.outcome = Outcome::Lost;
-        }
-    }
-
-    /// Called when the peer returns. A session that has outlasted its absence must not keep the
-    /// evidence from before it alive (`POL-202`).
-    pub(crate) fn stop_verifying(&mut self, now: Instant) {
-        if self.proof().is_some()
-            && let Some(session) = &mut self.session
-        {
-            session.verifies = false;
-            session.is_quiet = false;
-            self.outcome = Outcome::Streaming {
-                since: now,
-                last_progress: now,
-                phase: Phase::Hello,
-            };
-        }
     }
 
     /// Whether it has said that it does not know the topic.
@@ -282,12 +216,130 @@ impl Peer {
         self.session.is_some() && !matches!(self.outcome, Outcome::Silent { .. })
     }
 
-    /// Forgets how the last session ended and any backoff, unless a session is open.
-    pub(crate) fn reset_outcome(&mut self) {
-        self.retrying = None;
-        if self.session.is_none() {
-            self.outcome = Outcome::Unasked;
-            self.retry_at = None;
+    /// Returns `false` for a replayed message.
+    pub(crate) fn accept_gossip(&mut self, message: &GossipMessage, now: Instant) -> bool {
+        if self.is_replay(message, now) {
+            return false;
         }
+        self.heard = now;
+        true
+    }
+
+    /// Counts one ephemeral item. Returns `false` if it exceeds the rate.
+    pub(crate) fn admit_ephemeral(&mut self, now: Instant) -> bool {
+        self.ephemeral.take(EPHEMERAL_RECEIVED, now)
+    }
+
+    pub(crate) const fn claim_role(&mut self, role: Role) {
+        self.claimed_role = role;
+    }
+
+    pub(crate) const fn set_has_helped(&mut self, has_helped: bool) {
+        self.has_helped = has_helped;
+    }
+
+    pub(crate) const fn set_surveys_repeated(&mut self, repeats: u8) {
+        self.surveys_repeated = repeats;
+    }
+
+    /// It has uploaded all that it had.
+    pub(crate) const fn note_upload(&mut self) {
+        self.may_be_ahead = false;
+    }
+
+    /// `is_fresh` says that this node has been awake since the session began.
+    pub(crate) fn present(&mut self, heard: &Arc<Heard>, is_fresh: bool, now: Instant) {
+        self.comparison.exchanged = now;
+        self.presented = Some(Presented {
+            heard: Arc::clone(heard),
+            is_covered: false,
+            is_in_reach: is_fresh && self.is_reached(),
+        });
+    }
+
+    pub(crate) fn cover_presented(&mut self, heard: &Arc<Heard>) {
+        if let Some(presented) = &mut self.presented {
+            presented.is_covered |= presented.heard == *heard;
+        }
+    }
+
+    /// Moves its evidence to the state that its subscription has reached. Returns whether that is a change.
+    pub(crate) fn follow_state(&mut self, state: StateHash) -> bool {
+        let Outcome::Drained(proof) = &mut self.outcome else {
+            return false;
+        };
+        std::mem::replace(&mut proof.state, state) != state
+    }
+
+    pub(crate) const fn claimed_role(&self) -> Role {
+        self.claimed_role
+    }
+
+    pub(crate) const fn has_helped(&self) -> bool {
+        self.has_helped
+    }
+
+    pub(crate) const fn link(&self) -> SessionLink {
+        self.link
+    }
+
+    pub(crate) const fn may_be_ahead(&self) -> bool {
+        self.may_be_ahead
+    }
+
+    pub(crate) const fn neighbor(&self) -> bool {
+        self.neighbor
+    }
+
+    pub(crate) const fn outcome(&self) -> &Outcome<Drained> {
+        &self.outcome
+    }
+
+    pub(crate) const fn presented(&self) -> Option<&Presented> {
+        self.presented.as_ref()
+    }
+
+    pub(crate) const fn progress(&self) -> SessionProgress {
+        self.progress
+    }
+
+    pub(crate) const fn reached(&self) -> Timestamp {
+        self.reached
+    }
+
+    pub(crate) const fn reached_saved(&self) -> Timestamp {
+        self.reached_saved
+    }
+
+    pub(crate) const fn retry_at(&self) -> Option<Instant> {
+        self.retry_at
+    }
+
+    pub(crate) const fn retrying(&self) -> Option<&Outcome<Drained>> {
+        self.retrying.as_ref()
+    }
+
+    pub(crate) const fn session(&self) -> Option<&OutboundSession> {
+        self.session.as_ref()
+    }
+
+    pub(crate) const fn surveys_repeated(&self) -> u8 {
+        self.surveys_repeated
+    }
+
+    pub(crate) const fn unanswered(&self) -> Option<Instant> {
+        self.unanswered
+    }
+}
+
+pub(crate) fn outcome_kind(peer: &Peer) -> ProviderOutcome {
+    match peer.reported_outcome() {
+        Outcome::Unasked => ProviderOutcome::Unasked,
+        Outcome::Streaming { .. } => ProviderOutcome::Streaming,
+        Outcome::Drained(_) => ProviderOutcome::Drained,
+        Outcome::Cut(_) => ProviderOutcome::Cut,
+        Outcome::Refused { .. } => ProviderOutcome::Refused,
+        Outcome::Silent { .. } => ProviderOutcome::Silent,
+        Outcome::Lost => ProviderOutcome::Lost,
     }
 }

@@ -1,0 +1,145 @@
+//! What this node does differently for a peer of an earlier release.
+//!
+//! A provider shows its release by the requests that it refuses. That is forgotten when it goes out of reach, because it
+//! may come back upgraded.
+
+use osier_core::{Currency, NodeId, Timestamp, TopicId};
+use osier_policy::Heard;
+use osier_session::{Evidence, Hello, Query, WIRE_VERSION_2};
+
+use crate::timeline::Scope;
+
+/// The latest release that a peer may be running.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Release {
+    /// It has only sessions, and no checkpoints.
+    V0_1,
+    /// It has excerpts of messages too.
+    V0_2,
+    Current,
+}
+
+/// The connected providers of earlier releases.
+#[derive(Debug, Default)]
+pub(super) struct Releases(Vec<(NodeId, Release)>);
+
+impl Releases {
+    pub(super) fn of(&self, node: NodeId) -> Release {
+        let known = self.0.iter().find(|(known, _)| *known == node);
+        known.map_or(Release::Current, |(_, release)| *release)
+    }
+
+    /// A provider has refused a request that every release after `release` knows.
+    pub(super) fn note_at_most(&mut self, node: NodeId, release: Release) {
+        let release = self.of(node).min(release);
+        self.0.retain(|(known, _)| *known != node);
+        self.0.push((node, release));
+    }
+
+    pub(super) fn without_excerpts(&self) -> impl Iterator<Item = &NodeId> {
+        self.0
+            .iter()
+            .filter(|(_, release)| !release.has_excerpts())
+            .map(|(node, _)| node)
+    }
+
+    pub(super) fn retain(&mut self, is_connected: impl Fn(&NodeId) -> bool) {
+        self.0.retain(|(node, _)| is_connected(node));
+    }
+}
+
+impl Release {
+    pub(super) const LAST_WITHOUT_SUBSCRIPTIONS: Self = Self::V0_2;
+
+    pub(super) const fn last_without(query: &Query) -> Self {
+        match query {
+            Query::Messages(_) => Self::V0_1,
+            _ => Self::V0_2,
+        }
+    }
+
+    /// Without them, a timeline rests on the sessions.
+    pub(super) fn has_excerpts(self) -> bool {
+        self > Self::V0_1
+    }
+
+    /// Without them, excerpts are polled.
+    pub(super) fn has_subscriptions(self) -> bool {
+        self > Self::LAST_WITHOUT_SUBSCRIPTIONS
+    }
+
+    /// The part of a query that it understands. Messages without their values are shown without a proof (`VAL-11`).
+    pub(super) fn narrow(self, query: Query) -> Option<Query> {
+        match self {
+            Self::V0_1 => None,
+            Self::V0_2 => query.extent().copied().map(Query::Messages),
+            Self::Current => Some(query),
+        }
+    }
+
+    /// Why it cannot send all that a timeline wants.
+    pub(super) const fn inability(self, scope: &Scope) -> Option<&'static str> {
+        match (self, scope) {
+            (Self::Current, _) | (_, Scope::Messages) => None,
+            (_, Scope::Unread(_)) => Some("its release cannot count messages; upgrade it"),
+            _ => Some("its release cannot look up values; upgrade it"),
+        }
+    }
+}
+
+/// An unsigned checkpoint for a client that will send none.
+pub(super) fn stand_in_for_client(
+    client: (TopicId, NodeId),
+    hello: &Hello,
+    wall: Timestamp,
+) -> Option<Heard> {
+    let sends_none = hello
+        .versions
+        .iter()
+        .all(|version| *version <= WIRE_VERSION_2);
+    let shown = (hello.summary.set, hello.summary.state);
+    sends_none.then(|| Heard::unsigned(client, shown, Currency::Partial, wall))
+}
+
+/// An unsigned checkpoint for a provider that has sent none, from its marker.
+pub(super) fn stand_in_for_provider(
+    provider: (TopicId, NodeId),
+    evidence: &Evidence,
+    currency: Currency,
+    opened: Timestamp,
+) -> Heard {
+    Heard::unsigned(
+        provider,
+        (evidence.set(), evidence.state()),
+        currency,
+        opened,
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use osier_core::EntryHash;
+    use osier_session::{Anchor, Extent};
+
+    use super::*;
+    use crate::fixture::{OWNER, node};
+
+    #[test]
+    fn refusals_narrow_the_requests_until_the_provider_goes_away() {
+        let (mut releases, provider) = (Releases::default(), node(OWNER));
+        let wanted = Query::MessagesWithValues(Extent {
+            anchor: Anchor::Message(EntryHash::MIN),
+            older: 1,
+            newer: 0,
+            with_grants: false,
+        });
+        releases.note_at_most(provider, Release::last_without(&wanted));
+        let narrowed = releases.of(provider).narrow(wanted).unwrap();
+        assert!(matches!(narrowed, Query::Messages(_)));
+        releases.note_at_most(provider, Release::last_without(&narrowed));
+        releases.note_at_most(provider, Release::LAST_WITHOUT_SUBSCRIPTIONS);
+        assert_eq!(releases.of(provider), Release::V0_1);
+        releases.retain(|_| false);
+        assert_eq!(releases.of(provider), Release::Current);
+    }
+}

@@ -1,0 +1,68 @@
+//! What the events of a subscription mean, apart from the entries that it brings (`TML-14`).
+
+use osier_core::{NodeId, RefuseReason};
+use osier_session::ClientEnd;
+
+use crate::{
+    context::Context,
+    input::SessionEvent,
+    topic::{
+        base::Base,
+        compat::Release,
+        completion::Completion,
+        light::{self, refresh},
+        sessions::result::SessionResult,
+        subscriptions::Upkeep,
+    },
+};
+
+pub(super) fn on_event(
+    base: &mut Base,
+    completion: &mut Completion,
+    node: NodeId,
+    event: SessionEvent,
+    cx: &mut Context<'_>,
+) {
+    let Some(subscription) = base.subscriptions.get(node) else {
+        return;
+    };
+    match event {
+        SessionEvent::Progress { .. } => base.subscriptions.await_update(node, cx.now),
+
+        SessionEvent::Notice(notice) => {
+            light::on_archive_notice(base, completion, notice, cx);
+        }
+        // A light node has no gossip to supply what polling would miss.
+        SessionEvent::ClientEnded(ClientEnd::Refused { reason, .. })
+            if subscription.interest().is_none() && reason != RefuseReason::Roster =>
+        {
+            if reason == RefuseReason::Version {
+                base.releases
+                    .note_at_most(node, Release::LAST_WITHOUT_SUBSCRIPTIONS);
+            }
+            base.subscriptions.end(node, Upkeep::Polled, cx);
+        }
+        SessionEvent::ClientEnded(ending) => {
+            end(base, completion, node, ending.into(), cx);
+        }
+        SessionEvent::Unreachable { cause } => {
+            end(base, completion, node, SessionResult::Lost(cause), cx);
+        }
+        _ => {}
+    }
+}
+
+/// `why` is [`SessionResult::Redundant`] if the archive is not to blame.
+pub(super) fn end(
+    base: &mut Base,
+    completion: &mut Completion,
+    node: NodeId,
+    why: SessionResult,
+    cx: &mut Context<'_>,
+) {
+    let fed_cache = base.subscriptions.feeds_cache(node);
+    base.subscriptions.end(node, Upkeep::Interrupted, cx);
+    if fed_cache {
+        refresh::on_cache_unsubscribed(base, completion, node, why, cx);
+    }
+}

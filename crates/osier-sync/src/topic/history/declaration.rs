@@ -1,0 +1,100 @@
+//! A person's declaration that some history is lost (`CMP-229`).
+
+use osier_core::{CompletenessRecord, NodeId, Note, Timestamp};
+use osier_policy::stated_declaration;
+use osier_status::CommandError;
+
+use crate::{
+    context::Context,
+    input::CommandId,
+    topic::{
+        base::Base,
+        commits::{Declaration, Origin},
+        history::History,
+    },
+};
+
+impl History {
+    /// The latest declaration that this node or a trusted archive states.
+    pub(crate) fn last_declaration(&self, base: &Base) -> Option<Timestamp> {
+        let stated = self
+            .ledger
+            .signers()
+            .filter(|node| base.authority.is_archive(*node) && base.peers.contains(node))
+            .filter_map(|node| stated_declaration(self.ledger.latest(node)?));
+        stated.max().max(self.completeness.declared)
+    }
+
+    /// The loss to show, unless a roster records it (`CMP-229`). A public topic begins with a declaration, which is none.
+    pub(crate) fn lost_before(&self, base: &Base) -> Option<Timestamp> {
+        let is_public = !base.authority.is_closed() && base.ticket().owner() == NodeId::NOBODY;
+        if is_public || base.authority.upgraded_log().is_some() {
+            return None;
+        }
+        self.last_declaration(base)
+    }
+
+    pub(crate) fn dismiss_loss(
+        &mut self,
+        base: &mut Base,
+        command: CommandId,
+        cx: &mut Context<'_>,
+    ) {
+        let refusal = if base.authority.upgraded_log().is_some() {
+            "a loss in a closed space is dismissed for the whole space, by its owner"
+        } else if self.completeness.declared.is_none() && self.lost_before(base).is_some() {
+            "another archive has declared this loss; dismiss it there"
+        } else {
+            let mut record = self.completeness;
+            record.declared = None;
+            return self.commit(
+                base,
+                Vec::new(),
+                Origin::Declared(Some(command), record, Declaration::Dismissed),
+                cx,
+            );
+        };
+        cx.reply(command, Err(CommandError::Invalid(refusal.to_owned())));
+    }
+
+    /// The notes that make a declaration durable.
+    pub(super) fn declaration_notes(
+        &self,
+        record: CompletenessRecord,
+        what: Declaration,
+    ) -> [Note; 3] {
+        let mut ledger = self.ledger.clone();
+        if what == Declaration::Complete
+            && let Some(now) = record.declared
+        {
+            ledger.declare_lost(now);
+        }
+        let ([ledger, runs], _) = ledger.to_notes();
+        [Note::Completeness(record), ledger, runs]
+    }
+
+    pub(crate) fn declared(
+        &mut self,
+        base: &mut Base,
+        record: CompletenessRecord,
+        what: Declaration,
+        cx: &mut Context<'_>,
+    ) {
+        if what == Declaration::Dismissed {
+            self.completeness.declared = None;
+        } else {
+            self.completeness = record;
+        }
+        // The next checkpoint tells the members.
+        base.reset_trickle(cx);
+        if what == Declaration::Complete
+            && let Some(now) = record.declared
+        {
+            self.ledger.declare_lost(now);
+            self.own_bucket.give_up();
+        }
+        // A note queued after the declaration may have overwritten it with the old record.
+        self.save_notes(base, cx);
+        base.facts_changed.set();
+    }
+}

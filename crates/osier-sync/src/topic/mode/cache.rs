@@ -1,0 +1,278 @@
+//! What a cache should hold, and when it has outgrown that (`LGT-3`, `LGT-4`).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use osier_core::{Entry, EntryHash, Instant, NodeId, SetSum, Verified};
+use osier_policy::AccessList;
+use osier_session::{CacheGoal, CacheSize, Demand, Digest};
+
+use crate::{
+    budget::CacheBudget,
+    context::Context,
+    input::LightSetup,
+    limit::{
+        CACHE_GROWTH_SHARE, CACHE_HANDED_OVER_AFTER, CACHE_SCREEN, CACHE_TRIMMED_AFTER,
+        SMALL_TOPIC_CONTROLS_MAX,
+    },
+    output::ControlRecord,
+    schedule::TopicTimer,
+    topic::commits::near_future,
+};
+
+#[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
+pub(crate) struct Cache {
+    pub(super) demand: Demand,
+    /// Whether the store has been turned into a cache.
+    pub(super) is_stored: bool,
+    /// Whether the next refresh puts the older entries before those that are here.
+    pub(super) starts_over: bool,
+    /// The most entries to keep.
+    pub(super) entries: u64,
+    /// The control records that are on disk.
+    pub(super) records: AccessList,
+    /// Each provider's whole set when the cache last matched it.
+    matched: BTreeMap<NodeId, SetSum>,
+    /// The cached entries that each provider rejected in its last refresh.
+    pub(super) rejected: BTreeMap<NodeId, BTreeSet<EntryHash>>,
+    /// What has been added since the last refresh that trimmed it.
+    grown: CacheSize,
+    /// The bytes that were its share then.
+    pub(super) share: u64,
+    /// Whether it has own entries that are only waiting for the next refresh to evict them.
+    pub(super) has_leftovers: bool,
+    /// Whether it may have entries from a lost provider that the others lack.
+    owes_handover: bool,
+    /// The archives that have confirmed own entries before their logs showed them.
+    recipients: BTreeSet<NodeId>,
+    /// Whether the last trim was against a provider that lacked some of the cache.
+    was_trim_partial: bool,
+    trim_at: Option<Instant>,
+}
+
+impl Cache {
+    pub(super) fn new(setup: LightSetup, entries: u64, records: AccessList) -> Self {
+        Self {
+            demand: setup.demand,
+            is_stored: setup.is_cache,
+            starts_over: false,
+            entries,
+            records,
+            matched: BTreeMap::new(),
+            rejected: BTreeMap::new(),
+            grown: CacheSize::default(),
+            share: 0,
+            has_leftovers: false,
+            owes_handover: false,
+            recipients: BTreeSet::new(),
+            was_trim_partial: false,
+            trim_at: None,
+        }
+    }
+
+    pub(crate) fn raise_demand(&mut self, demand: Demand, starts_over: bool) {
+        if demand > self.demand {
+            self.demand = demand;
+            self.starts_over = starts_over;
+            self.matched.clear();
+        }
+    }
+
+    /// `is_vouched_for` says that some provider's evidence is about the cache as deep as it is.
+    pub(crate) fn goal(
+        &self,
+        provider: NodeId,
+        is_vouched_for: bool,
+        cx: &Context<'_>,
+    ) -> CacheGoal {
+        // A reader of new entries needs no old ones, but must then miss none.
+        let demand = match self.demand {
+            Demand::New if !self.is_stored => Demand::Screens,
+            demand => demand,
+        };
+        let size = CacheSize {
+            entries: self.entries,
+            bytes: cx.budget.share(demand),
+        };
+        let mut goal = CacheGoal {
+            whole: size,
+            whole_controls: size.entries,
+            newest: size,
+            may_deepen: !is_vouched_for && demand != Demand::New,
+            horizon: near_future(cx.wall),
+            matched: self.match_with(provider).map(Digest::of),
+            records: Digest::of_hashes(&self.records.records_for(cx.me)),
+        };
+        if demand == Demand::Screens {
+            goal.whole_controls = SMALL_TOPIC_CONTROLS_MAX;
+            goal.newest.entries = size.entries.min(CACHE_SCREEN.entries);
+            goal.newest.bytes = size.bytes.min(CACHE_SCREEN.bytes);
+        }
+        if self.needs_trim(cx.budget) || self.rejected.values().any(|some| !some.is_empty()) {
+            goal.matched = None;
+        }
+        goal
+    }
+
+    /// While providers differ, the cache may have entries of another that this one lacks and should be given (`LGT-7`).
+    fn match_with(&self, provider: NodeId) -> Option<&SetSum> {
+        let set = self.matched.get(&provider)?;
+        self.matched
+            .values()
+            .all(|other| other == set)
+            .then_some(set)
+    }
+
+    /// Forgets the providers that are lost, and has the next refresh offer their entries to `heir` (`LGT-7`).
+    pub(crate) fn forget_lost(
+        &mut self,
+        heir: NodeId,
+        is_lost: impl Fn(&NodeId) -> bool,
+        cx: &mut Context<'_>,
+    ) {
+        let was_owed = self.owes_handover;
+        self.owes_handover |= self.recipients.extract_if(.., &is_lost).count() > 0;
+        let known = self.matched.get(&heir).copied();
+        for (_, set) in self.matched.extract_if(.., |node, _| is_lost(node)) {
+            self.owes_handover |= Some(set) != known;
+        }
+        if self.owes_handover && !was_owed {
+            let at = *self
+                .trim_at
+                .insert(cx.after_jittered(CACHE_HANDED_OVER_AFTER));
+            cx.wake_at(TopicTimer::Trim, at);
+        }
+    }
+
+    pub(crate) fn grow(&mut self, entries: &[Verified<Entry>]) {
+        self.grown.entries += entries.len() as u64;
+        self.grown.bytes += entries.iter().map(|entry| entry.size() as u64).sum::<u64>();
+    }
+
+    /// `uncompared` entries have arrived since the refresh began. The provider's floor did not count the `lacked` ones either.
+    /// It has them now, so they call for one more trim.
+    pub(crate) fn on_trimmed(
+        &mut self,
+        mut uncompared: u64,
+        lacked: u64,
+        has_leftovers: bool,
+        budget: &CacheBudget,
+    ) {
+        if !std::mem::replace(&mut self.was_trim_partial, lacked > 0) {
+            uncompared += lacked;
+        }
+        let average_bytes = self.grown.bytes / self.grown.entries.max(1);
+        self.grown = CacheSize {
+            entries: uncompared,
+            bytes: self.grown.bytes.min(uncompared * average_bytes),
+        };
+        self.share = budget.share(self.demand);
+        self.has_leftovers = has_leftovers;
+        self.owes_handover = false;
+    }
+
+    /// Whether it can take entries while no archive is there to trim it.
+    pub(crate) fn has_room(&self, budget: &CacheBudget) -> bool {
+        self.grown.bytes < budget.share(Demand::New)
+    }
+
+    fn needs_trim(&self, budget: &CacheBudget) -> bool {
+        let share = budget.share(self.demand);
+        self.has_leftovers
+            || self.owes_handover
+            || self.grown.entries > self.entries / CACHE_GROWTH_SHARE
+            || self.grown.bytes > share / CACHE_GROWTH_SHARE
+            || self.share + self.grown.bytes > share + share / CACHE_GROWTH_SHARE
+    }
+
+    /// Whether to refresh now. The delay lets readers catch up, and spreads the members' requests.
+    pub(crate) fn is_trim_due(&mut self, cx: &mut Context<'_>) -> bool {
+        if !self.needs_trim(cx.budget) {
+            self.trim_at = None;
+            return false;
+        }
+        let is_due = self.trim_at.take_if(|at| *at <= cx.now).is_some();
+        if self.trim_at.is_none() {
+            let at = *self.trim_at.insert(cx.after_jittered(CACHE_TRIMMED_AFTER));
+            cx.wake_at(TopicTimer::Trim, at);
+        }
+        is_due
+    }
+
+    pub(crate) const fn mark_stored(&mut self) {
+        self.is_stored = true;
+    }
+
+    pub(crate) fn note_match(&mut self, provider: NodeId, set: SetSum) {
+        self.matched.insert(provider, set);
+    }
+
+    /// Has the next refresh compare the whole cache.
+    pub(crate) fn forget_matches(&mut self) {
+        self.matched.clear();
+    }
+
+    pub(crate) fn note_recipient(&mut self, archive: NodeId) {
+        self.recipients.insert(archive);
+    }
+
+    pub(crate) fn note_stored_records(&mut self, records: &[ControlRecord]) {
+        for record in records {
+            self.records
+                .note(record.seq, record.hash, record.control.clone());
+        }
+    }
+
+    /// Records what a provider has rejected, and returns the entries that all `others` reject too.
+    pub(crate) fn note_rejected(
+        &mut self,
+        provider: NodeId,
+        rejected: &[EntryHash],
+        others: &[NodeId],
+    ) -> Vec<EntryHash> {
+        self.rejected
+            .insert(provider, rejected.iter().copied().collect());
+        let mut withdrawn = rejected.to_vec();
+        for other in others {
+            withdrawn.retain(|hash| {
+                self.rejected
+                    .get(other)
+                    .is_some_and(|its| its.contains(hash))
+            });
+        }
+        if !withdrawn.is_empty() {
+            self.forget_matches();
+        }
+        withdrawn
+    }
+
+    pub(crate) const fn is_stored(&self) -> bool {
+        self.is_stored
+    }
+
+    pub(crate) const fn starts_over(&self) -> bool {
+        self.starts_over
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_trim_against_a_provider_that_is_behind_is_repeated_once() {
+        let budget = CacheBudget::new(1 << 20);
+        let mut cache = Cache::new(
+            LightSetup {
+                demand: Demand::New,
+                is_cache: true,
+            },
+            32,
+            AccessList::default(),
+        );
+        for is_repeated in [true, false] {
+            cache.on_trimmed(0, 30, false, &budget);
+            assert_eq!(cache.needs_trim(&budget), is_repeated);
+        }
+    }
+}

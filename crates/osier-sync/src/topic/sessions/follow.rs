@@ -1,0 +1,122 @@
+//! A light node's session is a refresh, which a subscription continues (`LGT-7`).
+
+use osier_core::{Instant, NodeId, Seq};
+use osier_session::{LogPrefix, RefreshOrder};
+
+use crate::{
+    context::Context,
+    limit,
+    output::{Introduction, Request},
+    topic::{
+        base::Base,
+        history::History,
+        mode::Light,
+        peers::session::OutboundSession,
+        subscriptions::{Subscription, Upkeep},
+    },
+};
+
+pub(crate) fn delivery_order(base: &Base, history: &History) -> RefreshOrder {
+    RefreshOrder {
+        goal: None,
+        starts_over: false,
+        outbox: history.ledger().archived().first_pending(Seq::FIRST),
+        may_write: base.authority.write_denial(base.me).is_none(),
+        own_record: base.authority.records().record_about(base.me),
+        retracts_first: base
+            .mode
+            .light()
+            .is_some_and(|light| light.outbox.failed_archive().is_some()),
+    }
+}
+
+/// What a session with `provider` does, if this is a light node.
+pub(super) fn refresh_order(
+    base: &Base,
+    history: &History,
+    provider: NodeId,
+    cx: &Context<'_>,
+) -> Option<Box<RefreshOrder>> {
+    let cache = &base.mode.light()?.cache;
+    let is_vouched_for = base.peers.values().any(|peer| {
+        peer.is_connected()
+            && peer
+                .proof()
+                .is_some_and(|proof| proof.completeness.is_complete())
+    });
+    Some(Box::new(RefreshOrder {
+        goal: Some(cache.goal(provider, is_vouched_for, cx)),
+        starts_over: cache.starts_over(),
+        ..delivery_order(base, history)
+    }))
+}
+
+/// Subscribes to what follows a refresh. Returns `false` if that is not possible, so that the
+/// refresh proves nothing.
+pub(super) fn follow_refresh(
+    base: &mut Base,
+    node: NodeId,
+    session: &OutboundSession,
+    cx: &mut Context<'_>,
+) -> bool {
+    let Some(heard) = session.checkpoint().filter(|_| !base.is_stopping()) else {
+        return false;
+    };
+    subscribe_cache(base, node, LogPrefix::from(&heard.checkpoint), cx);
+    let took = cx.now.since(session.opened());
+    if took > limit::REFRESH_SLOW {
+        let pause = took.times(limit::BACKGROUND_PAUSE_FACTOR);
+        cx.routes
+            .pause_background(node, pause.min(limit::BACKGROUND_PAUSE_MAX), cx.now);
+    }
+    if let Some(light) = base.mode.light_mut() {
+        light.on_refresh_drained(cx);
+    }
+    // What the store had no room for is here now, or lies outside the cache.
+    if base.commits.forget_refusal() {
+        base.facts_changed.set();
+    }
+
+    true
+}
+
+/// Sees to it that the cache gets all that follows `start`.
+fn subscribe_cache(base: &mut Base, node: NodeId, mut start: LogPrefix, cx: &mut Context<'_>) {
+    if let Some(running) = base.subscriptions.get(node) {
+        if running.start().is_within(&start) {
+            if running.feeds_cache() {
+                return;
+            }
+            start = running.start();
+        }
+        if start.is_within(&running.start()) {
+            // The timelines lose nothing, and may get some entries twice.
+            cx.abandon_session(running.key());
+        } else {
+            base.subscriptions.end(node, Upkeep::Interrupted, cx);
+        }
+    }
+    open_subscription(base, node, start, cx.now, cx);
+}
+
+/// The first update has all changes `since` then.
+pub(crate) fn open_subscription(
+    base: &mut Base,
+    node: NodeId,
+    start: LogPrefix,
+    since: Instant,
+    cx: &mut Context<'_>,
+) {
+    let interest = base.interest_in(node);
+    let feeds_cache = base.mode.light().is_some_and(Light::is_stored);
+    let key = base.open(
+        node,
+        Request::Subscription(Box::new(start), interest),
+        Introduction::default(),
+        cx,
+    );
+    base.subscriptions.insert(
+        node,
+        Subscription::new(key, start, since, feeds_cache, interest),
+    );
+}

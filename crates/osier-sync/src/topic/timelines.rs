@@ -1,0 +1,445 @@
+//! Proves the open timelines of a topic that is not complete, by asking providers for excerpts.
+//!
+//! It owns the timelines, and what each provider has sent for them. An excerpt is never evidence for the whole topic.
+
+mod ask;
+pub(super) mod evidence;
+mod inquiry;
+mod subscribe;
+mod values;
+mod verdict;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use osier_core::{Duration, Instant, NodeId, SetSum, StoreId};
+use osier_policy::{Outcome, no_provider_at, verdict};
+use osier_session::{LogPrefix, Lsn, Mark, MarkRange};
+
+use crate::{
+    context::Context,
+    limit::LAGGING_ARCHIVE_WAIT,
+    output::Output,
+    schedule::TopicTimer,
+    timeline::{
+        RevokedWriters, Scope, TimelineId, TimelineState, TimelineVerdict, ValuesDue, Wanted,
+        horizon,
+    },
+    topic::{
+        base::{Base, Screens},
+        completion::Completion,
+        links,
+        peers::peer::Peer,
+        subscriptions::Upkeep,
+        timelines::{
+            evidence::RangeEvidence,
+            inquiry::Inquiry,
+            values::{Urgency, ValueEvidence},
+        },
+    },
+};
+
+const MINUTE_MS: u64 = 60_000;
+
+#[derive(Debug, Default)]
+pub(crate) struct Timelines {
+    /// The driver limits their number.
+    open: BTreeMap<TimelineId, Timeline>,
+    /// The connected providers that have sent their records of grants.
+    consulted: BTreeSet<NodeId>,
+    /// The providers whose first session has waited for an excerpt. That happens only once, so
+    /// that timelines cannot hold up the sync.
+    postponed: BTreeSet<NodeId>,
+    /// When the last revocation arrived. It may have removed messages that an excerpt still has.
+    revoked_at: Option<Instant>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Timeline {
+    wanted: Wanted,
+    inquiries: BTreeMap<NodeId, Inquiry>,
+    reported: Option<TimelineState>,
+    /// When it was opened, or stopped being proven.
+    unproven_since: Instant,
+    /// When each of the [`Wanted::unfetched`] messages was first shown.
+    unfetched_since: BTreeMap<Mark, Instant>,
+}
+
+impl Timeline {
+    fn was_proven(&self) -> bool {
+        self.reported.as_ref().is_some_and(is_proven)
+    }
+
+    fn evidence(&self) -> impl Iterator<Item = &RangeEvidence> {
+        let inquiries = self.inquiries.values();
+        inquiries.filter_map(|inquiry| inquiry.evidence.as_ref())
+    }
+
+    /// A provider that lags would count as unread what another has already shown (`VAL-12`).
+    fn log_ends(&self) -> Vec<(StoreId, Lsn)> {
+        if !self.wanted.scope.has_messages() {
+            return Vec::new();
+        }
+        let mut logs: Vec<_> = self.evidence().map(RangeEvidence::log_prefix).collect();
+        let largest = logs.iter().map(|log| log.set).max_by_key(SetSum::count);
+        logs.retain(|log| Some(log.set) == largest);
+        let end = |log: &LogPrefix| (log.store, Lsn::new(log.position));
+        logs.iter().map(end).collect()
+    }
+
+    /// Has each provider account for the values of the shown messages that it lacks (`VAL-10`).
+    fn expect_values(&mut self, now: Instant) {
+        if self.wanted.scope != Scope::MessagesWithValues {
+            return;
+        }
+        let mut expected = BTreeMap::new();
+        for (node, inquiry) in &self.inquiries {
+            if let Some(evidence) = &inquiry.evidence {
+                expected.insert(*node, self.lacking_at(evidence, now));
+            }
+        }
+        for (node, inquiry) in &mut self.inquiries {
+            let evidence = inquiry.evidence.as_mut();
+            let Some(values) = evidence.and_then(|evidence| evidence.values.as_mut()) else {
+                continue;
+            };
+            for (mark, urgency) in expected.remove(node).unwrap_or_default() {
+                values.expect(mark, urgency);
+            }
+        }
+    }
+
+    /// The messages in a provider's range that only this node or another provider has. Mostly the provider
+    /// only lags, so it gets time to bring a message unless a proof waits for it. None waits for a message
+    /// that has come after the request, because it might never catch up with them.
+    fn lacking_at(&self, provider: &RangeEvidence, now: Instant) -> Vec<(Mark, Urgency)> {
+        let was_proven = self.was_proven();
+        let urgency = |is_new: bool, since: Instant| {
+            if was_proven || is_new {
+                Urgency::AskAt(since.after(LAGGING_ARCHIVE_WAIT).max(now))
+            } else {
+                Urgency::BlocksProof
+            }
+        };
+        let mut lacking = Vec::new();
+        for (mark, since) in &self.unfetched_since {
+            if !provider.lacks(*mark) {
+                continue;
+            }
+            if self.wanted.unfetched.get(mark) == Some(&ValuesDue::BeforeProof) {
+                lacking.push((*mark, Urgency::BlocksProof));
+            } else {
+                lacking.push((*mark, urgency(*since > provider.began, *since)));
+            }
+        }
+        for other in self.evidence() {
+            let Some(values) = &other.values else {
+                continue;
+            };
+            if std::ptr::eq(other, provider) {
+                continue;
+            }
+            for mark in other.messages.keys().filter(|mark| provider.lacks(**mark)) {
+                lacking.push((*mark, urgency(values.was_appended(*mark), now)));
+            }
+        }
+        lacking
+    }
+
+    fn cancel_requests(&mut self, cx: &mut Context<'_>) {
+        for inquiry in self.inquiries.values_mut() {
+            inquiry.cancel_request(cx);
+        }
+    }
+}
+
+impl Timelines {
+    /// Drops all that a provider has sent.
+    pub(super) fn forget(&mut self, node: NodeId, cx: &mut Context<'_>) {
+        for timeline in self.open.values_mut() {
+            if let Some(mut inquiry) = timeline.inquiries.remove(&node) {
+                inquiry.cancel_request(cx);
+            }
+        }
+    }
+
+    /// Asks again at once where a request was refused, since the roster has changed.
+    pub(super) fn retry_refused(&mut self, now: Instant) {
+        let timelines = self.open.values_mut();
+        for inquiry in timelines.flat_map(|timeline| timeline.inquiries.values_mut()) {
+            let is_refused =
+                |failure: &mut (Outcome<_>, _)| matches!(failure.0, Outcome::Refused { .. });
+            if inquiry.failure.take_if(is_refused).is_some() {
+                inquiry.repeat_at = now;
+            }
+        }
+    }
+
+    fn screens(&self) -> Screens {
+        let mut scopes = self.open.values().map(|timeline| &timeline.wanted.scope);
+        if self.open.is_empty() {
+            Screens::None
+        } else if scopes.all(|scope| matches!(scope, Scope::Unread(_))) {
+            Screens::Counts
+        } else {
+            Screens::Live
+        }
+    }
+
+    /// Opens or resizes a timeline, or closes it.
+    pub(super) fn set(
+        &mut self,
+        base: &mut Base,
+        completion: &Completion,
+        id: TimelineId,
+        wanted: Option<Wanted>,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(wanted) = wanted else {
+            if let Some(mut timeline) = self.open.remove(&id) {
+                timeline.cancel_requests(cx);
+            }
+            return base.set_screens(self.screens());
+        };
+        // The first timeline can make an announcement worth asking about.
+        if self.open.is_empty() {
+            base.facts_changed.set();
+        }
+        let timeline = self.open.entry(id).or_insert(Timeline {
+            wanted: wanted.clone(),
+            inquiries: BTreeMap::new(),
+            reported: None,
+            unproven_since: cx.now,
+            unfetched_since: BTreeMap::new(),
+        });
+        let earlier = std::mem::take(&mut timeline.unfetched_since);
+        for mark in wanted.unfetched.keys() {
+            let since = earlier.get(mark).copied().unwrap_or(cx.now);
+            timeline.unfetched_since.insert(*mark, since);
+        }
+        timeline.wanted = wanted;
+        base.set_screens(self.screens());
+        links::hasten_redials(base, completion, cx);
+    }
+
+    /// Runs after every event, so that it misses no moment at which a provider was out of reach.
+    pub(super) fn evaluate(
+        &mut self,
+        base: &mut Base,
+        completion: &mut Completion,
+        cx: &mut Context<'_>,
+    ) {
+        self.note_ended_subscriptions(base);
+        let peers = &base.peers;
+        let is_connected = |node: &NodeId| peers.get(node).is_some_and(Peer::is_connected);
+        // A provider that comes back may have been upgraded, or have new grants.
+        base.releases.retain(is_connected);
+        self.consulted.retain(is_connected);
+
+        if self.open.is_empty() {
+            return self.end_unused_subscriptions(base, cx);
+        }
+        let mut open = std::mem::take(&mut self.open);
+        let mut deadlines = vec![no_provider_at(completion.waiting_since())];
+        for (id, timeline) in &mut open {
+            if timeline.was_proven() {
+                timeline.unproven_since = cx.now;
+            }
+            let state = self.evaluate_timeline(base, completion, timeline, cx);
+            if !is_proven(&state) {
+                deadlines.push(no_provider_at(timeline.unproven_since));
+            }
+            deadlines.extend(timeline.inquiries.values().filter_map(Inquiry::deadline));
+            deadlines.extend(timeline.evidence().filter_map(RangeEvidence::expires_at));
+            let values = timeline.inquiries.values().filter_map(Inquiry::values);
+            deadlines.extend(values.flat_map(ValueEvidence::ask_times));
+            if timeline.reported.as_ref() != Some(&state) {
+                timeline.reported = Some(state.clone());
+                let timeline = *id;
+                cx.push(Output::Timeline { timeline, state });
+            }
+        }
+        self.open = open;
+        self.end_unused_subscriptions(base, cx);
+        deadlines.extend(base.subscriptions.deadlines());
+        if let Some(at) = deadlines.into_iter().filter(|at| *at > cx.now).min() {
+            cx.wake_at(TopicTimer::Timelines, at);
+        }
+    }
+
+    fn evaluate_timeline(
+        &mut self,
+        base: &mut Base,
+        completion: &mut Completion,
+        timeline: &mut Timeline,
+        cx: &mut Context<'_>,
+    ) -> TimelineState {
+        let clock_lag = clock_lag(base, timeline);
+        // A cache has entries that no archive counts, and may be trimmed at any time.
+        let verdict = if let Some(verdict) = base.authority.verdict_of_roster() {
+            timeline.cancel_requests(cx);
+            timeline.inquiries.values_mut().for_each(Inquiry::expire);
+            verdict
+        } else if completion.is_complete() && base.mode.judges_entries() {
+            timeline.cancel_requests(cx);
+            timeline.inquiries.clear();
+            let away = completion.synced().map(|synced| synced.away.clone());
+            TimelineVerdict::Proven {
+                range: Some(MarkRange::ALL),
+                away: away.unwrap_or_default(),
+                began: None,
+            }
+        } else {
+            let horizon = horizon(cx.wall, clock_lag);
+            self.expire_excerpts(base, completion, timeline, horizon, cx);
+            timeline.expect_values(cx.now);
+            let verdict = verdict::timeline_verdict(base, completion, timeline, horizon, cx);
+            self.ask_for_excerpts(base, completion, timeline, &verdict, horizon, cx);
+            verdict
+        };
+        let verdict = limit_by_doubt(base, verdict);
+        let is_subscribed = matches!(verdict, TimelineVerdict::Proven { began: Some(_), .. })
+            && is_subscribed(base, timeline);
+        // What a provider had when it went away may have been revoked or retracted since.
+        let inquiries = timeline.inquiries.values();
+        let shown = inquiries.filter(|inquiry| {
+            !is_subscribed
+                || inquiry
+                    .evidence
+                    .as_ref()
+                    .is_some_and(|evidence| evidence.is_shown_in(&timeline.wanted.scope))
+        });
+        TimelineState {
+            verdict,
+            is_subscribed,
+            excerpts: shown.clone().filter_map(Inquiry::messages).collect(),
+            subjects: shown.filter_map(Inquiry::subjects).collect(),
+            unread: timeline.evidence().filter_map(|held| held.unread).collect(),
+            own_log: base
+                .mode
+                .judges_entries()
+                .then(|| completion.history.ledger().store()),
+            log_ends: timeline.log_ends(),
+            clock_lag,
+            archived: completion.history.archived(base),
+            first_undelivered: base.authority.first_undelivered(),
+            authors: base.authority.authors(),
+            revoked: revoked_writers(base, timeline),
+            lost_before: completion.history.lost_before(base),
+        }
+    }
+
+    pub(super) const fn note_revocation(&mut self, now: Instant) {
+        self.revoked_at = Some(now);
+    }
+}
+
+/// A timeline shows the store's entries beside those of an excerpt, so an excerpt does not end the doubt.
+fn limit_by_doubt(base: &Base, verdict: TimelineVerdict) -> TimelineVerdict {
+    if !matches!(verdict, TimelineVerdict::Proven { .. }) || !base.doubts_cut() {
+        return verdict;
+    }
+    let waiting = base
+        .peers
+        .matching(|node, peer| base.authority.is_archive(node) && peer.is_connected());
+    TimelineVerdict::Pending { waiting }
+}
+
+/// A revocation counts only while a provider shows it: a cache does not hear of every later grant (`TML-18`).
+fn revoked_writers(base: &Base, timeline: &Timeline) -> RevokedWriters {
+    let sent = timeline
+        .evidence()
+        .flat_map(|evidence| &evidence.revocations);
+    let in_force = sent.filter(|(writer, record)| {
+        base.authority.records().record_about(*writer) == Some(*record)
+            && base.authority.write_denial(*writer).is_some()
+    });
+    RevokedWriters(
+        in_force
+            .map(|(writer, _)| (*writer, base.authority.records().revoked_after(*writer)))
+            .collect(),
+    )
+}
+
+/// Whether no provider of a timeline leaves it to the store to supply new messages.
+fn is_subscribed(base: &Base, timeline: &Timeline) -> bool {
+    let mut older_releases = base.releases.without_excerpts();
+    !older_releases.any(|node| base.authority.trusts(*node))
+        && timeline
+            .evidence()
+            .filter(|evidence| evidence.is_shown_in(&timeline.wanted.scope))
+            .all(|evidence| evidence.upkeep != Upkeep::Polled)
+}
+
+/// If this node's clock is behind, every recent message looks as if it came from the future. The
+/// slowest archive decides, so that one wrong clock among them changes nothing (`TML-9`).
+fn clock_lag(base: &Base, timeline: &Timeline) -> Duration {
+    let archives = base
+        .peers
+        .iter()
+        .filter(|(node, _)| base.authority.is_archive(**node));
+    let lags_ms = archives.filter_map(|(node, peer)| {
+        let in_excerpt = timeline.inquiries.get(node).and_then(Inquiry::checkpoint);
+        let in_session = peer.presented().map(|presented| &presented.heard);
+        let heard = in_excerpt.or(in_session)?;
+        let theirs_ms = heard.checkpoint.time.as_millis();
+        Some(theirs_ms.saturating_sub(heard.at.as_millis()))
+    });
+    let lag_ms = lags_ms.min().unwrap_or(0);
+    Duration::from_millis(lag_ms - lag_ms % MINUTE_MS)
+}
+
+fn is_proven(state: &TimelineState) -> bool {
+    matches!(state.verdict, TimelineVerdict::Proven { .. })
+}
+
+#[cfg(test)]
+mod tests {
+    use osier_core::Writing;
+
+    use super::*;
+    use crate::{
+        Request,
+        fixture::{Fixture, MEMBER},
+    };
+
+    #[test]
+    fn a_timeline_asks_the_archive_and_cancels_that_when_it_closes() {
+        let mut fixture = Fixture::new(MEMBER, Writing::Open);
+        let (mut base, mut completion) = fixture.parts();
+        let mut timelines = Timelines::default();
+        let wanted = Wanted {
+            scope: Scope::Messages,
+            anchor: None,
+            older: 5,
+            newer: 0,
+            grown: 0,
+            unfetched: BTreeMap::new(),
+        };
+        timelines.set(
+            &mut base,
+            &completion,
+            TimelineId(1),
+            Some(wanted),
+            &mut fixture.cx(),
+        );
+        timelines.evaluate(&mut base, &mut completion, &mut fixture.cx());
+        let [Output::OpenSession(open), Output::Timeline { state, .. }] =
+            &fixture.take_outputs()[..]
+        else {
+            panic!("no request and state")
+        };
+        assert!(matches!(open.request, Request::Excerpt(_)) && !is_proven(state));
+        assert_eq!(base.screens(), Screens::Live);
+        timelines.set(
+            &mut base,
+            &completion,
+            TimelineId(1),
+            None,
+            &mut fixture.cx(),
+        );
+        assert!(
+            matches!(fixture.take_outputs()[..], [Output::CancelSession { key, .. }] if key == open.key)
+        );
+        assert_eq!(base.screens(), Screens::None);
+    }
+}
