@@ -2,7 +2,9 @@
 
 use osier_core::{Checkpoint, Completeness, Coverage, Instant, Sequel, SessionId, StateHash};
 use osier_policy::{Proof, StoreKey};
-use osier_session::{Evidence, Mode, WIRE_VERSION_1};
+use osier_session::{Evidence, Mode};
+
+use crate::topic::compat;
 
 /// Evidence that a provider was drained, with the time of the session.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -20,12 +22,7 @@ pub(crate) struct Drained {
 
 impl Drained {
     pub(crate) fn new(evidence: Evidence, by_owner: bool, began: Instant, ended: Instant) -> Self {
-        // Version 1 markers lack the field. Assume that the topic's creator is complete.
-        let completeness = if evidence.version() == WIRE_VERSION_1 && by_owner {
-            Completeness::Complete { away: Vec::new() }
-        } else {
-            evidence.completeness().clone()
-        };
+        let completeness = compat::completeness(&evidence, by_owner);
         Self {
             state: evidence.state(),
             level_with: None,

@@ -6,10 +6,10 @@ use chrono::{DateTime, SecondsFormat};
 use osier_core::{Completeness, NodeId, Timestamp};
 use osier_policy::{CutReason, Lack, RefuseReason};
 use osier_roster::{Halt, Refusal};
-use osier_session::{BucketFault, CutReason as Cut, FailureReason, WIRE_VERSION_1};
+use osier_session::{BucketFault, CutReason as Cut, FailureReason};
 use osier_status::RosterError;
 
-use crate::proof::Drained;
+use crate::{proof::Drained, topic::compat};
 
 pub(crate) const NO_CACHE: &str = "it keeps only recent history, so it cannot serve a light node";
 
@@ -86,7 +86,7 @@ pub(crate) fn entries(count: u64) -> String {
 
 /// Why an archive's history does not complete that of others; none if it does.
 pub(crate) fn incomplete(proof: &Drained) -> Option<String> {
-    if !proof.completeness.is_complete() && proof.evidence.version() == WIRE_VERSION_1 {
+    if !proof.completeness.is_complete() && compat::omits_completeness(&proof.evidence) {
         let why = "its release is too old to report whether it has the whole history; upgrade it";
         return Some(why.to_owned());
     }

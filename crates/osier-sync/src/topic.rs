@@ -12,7 +12,7 @@ pub(crate) mod closed;
 pub(crate) mod collector;
 mod commits;
 mod comparisons;
-mod compat;
+pub(crate) mod compat;
 pub(crate) mod completion;
 mod evaluation;
 mod following;

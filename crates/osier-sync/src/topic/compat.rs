@@ -3,9 +3,9 @@
 //! A provider shows its release by the requests that it refuses. That is forgotten when it goes out of reach, because it
 //! may come back upgraded.
 
-use osier_core::{Currency, NodeId, Timestamp, TopicId};
+use osier_core::{Completeness, Currency, NodeId, Timestamp, TopicId};
 use osier_policy::Heard;
-use osier_session::{Evidence, Hello, Query, WIRE_VERSION_2};
+use osier_session::{Evidence, Hello, Query, WIRE_VERSION_1, WIRE_VERSION_2};
 
 use crate::timeline::Scope;
 
@@ -84,6 +84,20 @@ impl Release {
             (_, Scope::Unread(_)) => Some("its release cannot count messages; upgrade it"),
             _ => Some("its release cannot look up values; upgrade it"),
         }
+    }
+}
+
+/// The markers of the first release do not say whether their signer has the whole history.
+pub(crate) fn omits_completeness(evidence: &Evidence) -> bool {
+    evidence.version() == WIRE_VERSION_1
+}
+
+/// A topic's creator is taken to be complete if it cannot say so.
+pub(crate) fn completeness(evidence: &Evidence, by_owner: bool) -> Completeness {
+    if by_owner && omits_completeness(evidence) {
+        Completeness::Complete { away: Vec::new() }
+    } else {
+        evidence.completeness().clone()
     }
 }
 
