@@ -3,10 +3,11 @@
 use std::collections::VecDeque;
 
 use osier_core::{
-    Duration, Forks, Instant, KeyCache, NodeId, NodeSecret, RecordHash, RequestId, Role, StoreId,
-    Ticket, Timestamp, TopicNotes, TopicSecret, Writing, testing::secret,
+    Duration, Forks, Instant, KeyCache, LinkKey, MemberId, NodeId, NodeSecret, RecordHash,
+    RequestId, Role, StoreId, Ticket, Timestamp, TopicNotes, TopicSecret, Writing, testing::secret,
 };
 use osier_policy::{AccessList, Rule};
+use osier_roster::{Log, Record, Server, Term, TermDraft};
 use osier_session::{
     ClientEnd, Hello, Lsn, MissingText, StorePoint, Summary, WIRE_VERSION,
     testing::{MemorySource, Pair, PairConfig},
@@ -26,6 +27,7 @@ use crate::{
 
 pub(crate) const OWNER: u64 = 1;
 pub(crate) const MEMBER: u64 = 2;
+const OWNER_KEY: u64 = 3;
 
 pub(crate) fn node(number: u64) -> NodeId {
     secret(number).node_id()
@@ -44,6 +46,26 @@ pub(crate) fn drained(began: Instant) -> Drained {
         panic!("the session has not drained")
     };
     Drained::new(*evidence, true, began, began)
+}
+
+/// A term of the owner's space that names `sequencer`. It follows `log`, or founds the space.
+pub(crate) fn term(sequencer: u64, log: Option<&Log>) -> Term {
+    let draft = TermDraft {
+        number: 1 + u64::from(log.is_some()),
+        continues: log.map(|log| log.roster().head()),
+        sequencer: Server {
+            node: node(sequencer),
+            addresses: Vec::new(),
+        },
+        owner: MemberId::from_bytes(*node(OWNER).as_bytes()),
+        owner_key: LinkKey::from_bytes(*node(OWNER_KEY).as_bytes()),
+    };
+    draft.sign(&secret(OWNER_KEY)).unwrap()
+}
+
+/// The roster of a new space, whose owner is its sequencer.
+pub(crate) fn founded() -> Log {
+    Log::found(Record::of_term(&secret(OWNER), term(OWNER, None))).unwrap()
 }
 
 /// One node's share of an empty topic.

@@ -319,3 +319,24 @@ fn may_amend(base: &SpaceBase, handovers: &Handovers, log: &Log, sx: &SpaceConte
         && !base.is_stopping()
         && office::require_office(handovers, log, sx).is_ok()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::{at, founded};
+
+    #[test]
+    fn a_review_waits_for_its_time_and_stays_due_until_it_begins() {
+        let (mut chores, log) = (Chores::default(), founded());
+        let news = TopicNews {
+            needs_review: true,
+            ..TopicNews::default()
+        };
+        chores.note_news(TopicId::from_bytes([1; 32]), &news, at(1));
+        let due = chores.deadlines().max().unwrap();
+        let mut next = |now| chores.next(&log, (now, Timestamp::default()));
+        assert!(next(at(1)).is_none());
+        assert!(matches!(next(due), Some(Chore::Review)));
+        assert!(matches!(next(due), Some(Chore::Review)));
+    }
+}

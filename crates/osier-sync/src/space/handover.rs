@@ -51,6 +51,7 @@ struct Resignation {
 
 impl Handovers {
     pub(super) fn begin_takeover(&mut self, from: Submitter, term: Term, now: Instant) {
+        debug_assert!(!self.is_under_way(), "a term is refused during a handover");
         self.takeover = Some(Takeover {
             from,
             term,
@@ -198,4 +199,47 @@ fn advance_takeover(
         }
     }
     Ok(false)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use osier_roster::Position;
+
+    use super::*;
+    use crate::{
+        fixture::{Fixture, MEMBER, OWNER, at, founded, node, term},
+        space::streams::{Opener, Stream},
+    };
+
+    #[test]
+    fn a_resignation_counts_only_while_its_stream_is_open() {
+        for stays_open in [true, false] {
+            let (mut fixture, log, key) = (Fixture::closed(), founded(), SessionKey(1));
+            let mut handovers = Handovers::default();
+            let from = Submitter {
+                stream: None,
+                id: 1,
+            };
+            handovers.begin_takeover(from, term(MEMBER, Some(&log)), at(1));
+            let mut stream = Stream::new(node(OWNER), Opener::Own(None), Some(&log), at(1));
+            stream.set_position(Position::default());
+            let mut base = SpaceBase::new(fixture.setup.ticket.clone(), Some(log.into()));
+            base.streams.insert(key, stream);
+            let sx = &mut SpaceContext {
+                cx: fixture.cx(),
+                topics: &mut BTreeMap::new(),
+            };
+            assert!(handovers.advance(&mut base, sx).is_none());
+            assert!(base.inbox.is_empty());
+
+            handovers.on_resigned(key, Ok(()));
+            if !stays_open {
+                base.streams.remove(key);
+            }
+            assert_eq!(handovers.advance(&mut base, sx).is_none(), stays_open);
+            assert_eq!(base.inbox.pop_front().is_some(), stays_open);
+        }
+    }
 }

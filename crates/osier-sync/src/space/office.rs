@@ -229,3 +229,24 @@ fn loss_with(
         former: Some(former),
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use osier_core::{RecordHash, Ticket, TopicSecret, Writing};
+
+    use super::*;
+    use crate::fixture::{Fixture, OWNER, term};
+
+    #[test]
+    fn a_term_founds_only_the_space_that_it_names() {
+        let mut fixture = Fixture::new(OWNER, Writing::Open);
+        let first = term(OWNER, None);
+        let own = Record::of_term(fixture.cx().secret, first.clone()).hash();
+        for (space, is_founded) in [(own, true), (RecordHash::from_bytes([1; 32]), false)] {
+            let ticket = Ticket::closed(space, TopicSecret::from_bytes([1; 32]), "t").unwrap();
+            let base = SpaceBase::new(ticket, None);
+            let decision = found(&base, &first, &mut Effects::default(), &fixture.cx());
+            assert_eq!(decision.is_ok(), is_founded);
+        }
+    }
+}

@@ -385,3 +385,33 @@ pub(super) fn is_rival(log: &Log, records: &[Record]) -> bool {
     new.next()
         .is_some_and(|first| first.prev() != Some(log.roster().head()))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::{Fixture, MEMBER, OWNER, at, founded, node};
+
+    #[test]
+    fn records_go_once_to_a_listed_node_or_an_heir_and_never_to_a_stranger() {
+        let (log, key) = (founded(), SessionKey(1));
+        let has_records = |output: &&Output| matches!(output, Output::Exchange { message, .. } if matches!(**message, Exchange::Records { .. }));
+        for (peer, heir, expected) in [
+            (OWNER, None, 1),
+            (MEMBER, Some(MEMBER), 1),
+            (MEMBER, None, 0),
+        ] {
+            let (mut fixture, mut streams) = (Fixture::closed(), Streams::default());
+            streams.insert(
+                key,
+                Stream::new(node(peer), Opener::Peer, Some(&log), at(0)),
+            );
+            for _ in 0..2 {
+                streams.inform(key, Some(&log), heir.map(node), &mut fixture.cx());
+            }
+            assert_eq!(
+                fixture.take_outputs().iter().filter(has_records).count(),
+                expected
+            );
+        }
+    }
+}

@@ -66,3 +66,50 @@ pub(super) fn end(
         refresh::on_cache_unsubscribed(base, completion, node, why, cx);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use osier_core::{SetSum, StoreId, Writing};
+    use osier_session::LogPrefix;
+
+    use super::*;
+    use crate::{
+        fixture::{Fixture, MEMBER, OWNER, at, node},
+        input::SessionKey,
+        topic::subscriptions::Subscription,
+    };
+
+    #[test]
+    fn only_a_refused_version_shows_an_earlier_release() {
+        for (reason, release) in [
+            (RefuseReason::Version, Release::V0_2),
+            (RefuseReason::Overloaded, Release::Current),
+        ] {
+            let (mut fixture, archive) = (Fixture::new(MEMBER, Writing::Open), node(OWNER));
+            let (mut base, mut completion) = fixture.parts();
+            let start = LogPrefix {
+                store: StoreId::from_bytes([0; 16]),
+                run: 0,
+                position: 0,
+                set: SetSum::EMPTY,
+            };
+            base.subscriptions.insert(
+                archive,
+                Subscription::new(SessionKey(1), start, at(0), false, None),
+            );
+            let event = SessionEvent::ClientEnded(ClientEnd::Refused {
+                reason,
+                retry_after_ms: 0,
+            });
+            on_event(
+                &mut base,
+                &mut completion,
+                archive,
+                event,
+                &mut fixture.cx(),
+            );
+            assert!(base.subscriptions.get(archive).is_none());
+            assert_eq!(base.releases.of(archive), release);
+        }
+    }
+}

@@ -300,3 +300,44 @@ fn repeat_written(base: &mut Base, completion: &mut Completion, cx: &mut Context
         send_entries(base, completion, entries, cx);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use osier_core::{Kind, Writing};
+
+    use super::*;
+    use crate::{
+        Output,
+        fixture::{Fixture, MEMBER, OWNER},
+    };
+
+    #[test]
+    fn a_message_counts_once_and_only_in_its_topic() {
+        let mut sender = Fixture::new(OWNER, Writing::Open);
+        let body = Gossip::Ephemeral {
+            kind: Kind::APPLICATION,
+            item: "typing".into(),
+        };
+        sender.base().broadcaster.send(body, &mut sender.cx());
+        let Some(Output::Broadcast { bytes, .. }) = sender.take_outputs().pop() else {
+            panic!("nothing was sent")
+        };
+        for (mut fixture, expected) in [
+            (Fixture::new(MEMBER, Writing::Open), 1),
+            (Fixture::new(MEMBER, Writing::Granted), 0),
+        ] {
+            let (mut base, mut completion) = fixture.parts();
+            let mut gossiper = Gossiper::default();
+            for _ in 0..2 {
+                gossiper.on_gossip(
+                    &mut base,
+                    &mut completion,
+                    &Subscribers::default(),
+                    &bytes,
+                    &mut fixture.cx(),
+                );
+            }
+            assert_eq!(fixture.take_outputs().len(), expected);
+        }
+    }
+}

@@ -224,3 +224,34 @@ pub(super) fn send_ephemeral(
     };
     cx.reply(command, Ok(Reply::PassedOn(passed)));
 }
+
+#[cfg(test)]
+mod tests {
+    use osier_core::Writing;
+
+    use super::*;
+    use crate::{
+        Output,
+        fixture::{Fixture, MEMBER},
+    };
+
+    #[test]
+    fn a_write_is_either_committed_or_refused_at_once() {
+        for (writing, may_write) in [(Writing::Open, true), (Writing::Granted, false)] {
+            let mut fixture = Fixture::new(MEMBER, writing);
+            let (mut base, mut completion) = fixture.parts();
+            let write = Write {
+                command: CommandId(1),
+                kind: Kind::APPLICATION,
+                entries: vec![vec!["hello".into()]],
+                key: None,
+            };
+            publish(&mut base, &mut completion, write, &mut fixture.cx());
+            match &fixture.take_outputs()[..] {
+                [Output::Commit(_)] => assert!(may_write),
+                [Output::Reply { result: Err(_), .. }] => assert!(!may_write),
+                outputs => panic!("{outputs:?}"),
+            }
+        }
+    }
+}
