@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::{
-    CAPABILITY_AUDIT, RequestKind,
+    CAPABILITY_AUDIT,
     limit::{AUDIT_ENTRIES_MAX, AUDIT_SPAN_ENTRIES_MAX},
 };
 
