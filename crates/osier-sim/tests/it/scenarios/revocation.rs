@@ -245,3 +245,53 @@ fn members_see_a_declared_loss_until_it_is_dismissed() {
     world.run_for(10 * SEC);
     assert_eq!(told(&world), [false; 3]);
 }
+
+/// The owner and `MEMBER` are archives, and `declarer` has declared a loss. Its backup is older than that.
+fn with_declared_loss(declarer: usize) -> World {
+    let mut world = granted(&[NodeSpec::archive(), NodeSpec::peer(), NodeSpec::light(10)]);
+    publish_grant(&mut world, MEMBER, 10, Role::Archive);
+    settle(&mut world);
+    world.act(&Action::BackUp { node: declarer });
+    world.declare_complete(declarer, 0);
+    write(&mut world, OWNER, 3);
+    settle(&mut world);
+    assert_eq!(shows_loss(&world), [true; 3]);
+    world
+}
+
+fn shows_loss(world: &World) -> [bool; 3] {
+    [OWNER, OTHER, LIGHT].map(|node| world.detail(node, 0).unwrap().lost_before.is_some())
+}
+
+fn dismiss_on_owner(world: &mut World) {
+    world.dismiss_loss(OWNER, 0);
+    settle(world);
+    assert_eq!(shows_loss(world), [false; 3]);
+    world.stop(OWNER);
+    bring_back(world, OWNER);
+    assert_eq!(shows_loss(world), [false; 3]);
+}
+
+/// `CMP-229`.
+#[test]
+fn a_declared_loss_outlives_the_revocation_of_its_archive() {
+    let mut world = with_declared_loss(MEMBER);
+    world.revoke(0, world.node_id(MEMBER), 0);
+    settle(&mut world);
+    assert_eq!(shows_loss(&world), [true; 3]);
+    dismiss_on_owner(&mut world);
+}
+
+/// `CMP-229`.
+#[test]
+fn a_declared_loss_outlives_the_disk_of_its_archive() {
+    let mishaps: [fn(&mut World, usize); 3] = [World::restore, World::roll_back, World::wipe];
+    for mishap in mishaps {
+        let mut world = with_declared_loss(OWNER);
+        world.stop(OWNER);
+        mishap(&mut world, OWNER);
+        bring_back(&mut world, OWNER);
+        assert_eq!(shows_loss(&world), [true; 3]);
+        dismiss_on_owner(&mut world);
+    }
+}

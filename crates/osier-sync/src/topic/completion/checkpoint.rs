@@ -148,9 +148,7 @@ impl Completion {
         new_archives: &[NodeId],
         cx: &mut Context<'_>,
     ) {
-        self.history
-            .ledger_mut()
-            .retain(|node| node == cx.me || base.authority.is_archive(node));
+        self.history.forget_former_archives(base, cx);
         if new_archives.is_empty() {
             return;
         }

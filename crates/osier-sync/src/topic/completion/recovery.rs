@@ -121,6 +121,7 @@ impl Completion {
             if is_this_store {
                 self.history.ledger_mut().leave_own(checkpoint.store);
             }
+            self.history.recall_declaration(base, cx);
         }
     }
 

@@ -25,13 +25,45 @@ impl History {
         stated.max().max(self.completeness.declared)
     }
 
-    /// The loss to show, unless a roster records it (`CMP-229`). A public topic begins with a declaration, which is none.
+    /// The loss to show, unless a roster records it (`CMP-229`).
     pub(crate) fn lost_before(&self, base: &Base) -> Option<Timestamp> {
-        let is_public = !base.authority.is_closed() && base.ticket().owner() == NodeId::NOBODY;
-        if is_public || base.authority.upgraded_log().is_some() {
+        if !shows_declarations(base) {
             return None;
         }
         self.last_declaration(base)
+    }
+
+    /// Removes the nodes that are no archives any more from the ledger, and takes over what they have declared.
+    pub(crate) fn forget_former_archives(&mut self, base: &mut Base, cx: &mut Context<'_>) {
+        let counts = |node| node == cx.me || base.authority.is_archive(node);
+        let former = self.ledger.signers().filter(|node| !counts(*node));
+        let declared = former
+            .filter_map(|node| stated_declaration(self.ledger.latest(node)?))
+            .max();
+        self.ledger.retain(counts);
+        self.inherit_declaration(base, declared, cx);
+    }
+
+    /// A store that recovers has forgotten what this node's lost store had declared.
+    pub(crate) fn recall_declaration(&mut self, base: &mut Base, cx: &mut Context<'_>) {
+        if self.is_recovering() {
+            let declared = self.ledger.latest(cx.me).and_then(stated_declaration);
+            self.inherit_declaration(base, declared, cx);
+        }
+    }
+
+    /// Members show a loss only while an archive states it, so it must outlive the store that has declared it.
+    fn inherit_declaration(
+        &mut self,
+        base: &mut Base,
+        declared: Option<Timestamp>,
+        cx: &mut Context<'_>,
+    ) {
+        let is_news = declared > self.completeness.declared;
+        if is_news && base.acts_as_archive() && shows_declarations(base) {
+            self.completeness.declared = declared;
+            self.announce_declaration(base, cx);
+        }
     }
 
     pub(crate) fn dismiss_loss(
@@ -85,16 +117,26 @@ impl History {
         } else {
             self.completeness = record;
         }
-        // The next checkpoint tells the members.
-        base.reset_trickle(cx);
         if what == Declaration::Complete
             && let Some(now) = record.declared
         {
             self.ledger.declare_lost(now);
             self.own_bucket.give_up();
         }
-        // A note queued after the declaration may have overwritten it with the old record.
+        self.announce_declaration(base, cx);
+    }
+
+    fn announce_declaration(&mut self, base: &mut Base, cx: &mut Context<'_>) {
+        // The next checkpoint tells the members.
+        base.reset_trickle(cx);
+        // Also after a person's durable declaration, which a note queued behind it may have overwritten with the old record.
         self.save_notes(base, cx);
         base.facts_changed.set();
     }
+}
+
+/// A public topic begins with a declaration, which is no loss. An upgraded roster records its space's losses itself.
+fn shows_declarations(base: &Base) -> bool {
+    let is_public = !base.authority.is_closed() && base.ticket().owner() == NodeId::NOBODY;
+    !is_public && base.authority.upgraded_log().is_none()
 }
