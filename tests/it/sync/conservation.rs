@@ -134,6 +134,35 @@ fn the_owner_takes_what_a_restore_and_a_revocation_have_left_with_a_member() {
     }
 }
 
+/// STO-231.
+#[test]
+fn a_full_member_that_leaves_keeps_its_history_only_after_a_loss() {
+    let limit = [("OSIER_LIMITS_TOPIC_BYTES_MAX", "20000")];
+    for has_loss in [false, true] {
+        let mut owner = Node::start();
+        let member = Node::start_with(Folder::new(), &limit);
+        member.join(&owner.new_topic(TOPIC));
+        owner.publish_lines(TOPIC, &lines(&"long".repeat(2_500), 3));
+        member.until_state(TOPIC, |state| is_complete(state) && state["entries"] == 3);
+        let folder = member.stop();
+        if has_loss {
+            owner = restored(owner, |_| {});
+            owner.ok(&["topic", "declare-complete", TOPIC, "--yes"]);
+            owner.ok(&["topic", "dismiss-loss", TOPIC]);
+        }
+        owner.ok(&["publish", TOPIC, "--text", "one too many"]);
+        let member = Node::start_with(folder, &limit);
+        wait_until("it is full", || {
+            member.ok(&["status"]).contains("limit of 20000 bytes")
+        });
+        member.ok(&["topic", "leave", TOPIC]);
+        let kept = member.ok(&["topic", "leftovers", "--json"]);
+        let kept: serde_json::Value = serde_json::from_str(&kept).unwrap();
+        let expected = has_loss.then_some(3);
+        assert_eq!(kept["leftovers"][0]["entries"].as_u64(), expected);
+    }
+}
+
 /// ENT-243.
 #[test]
 fn a_restored_space_gets_its_lost_topic_back_without_a_writer_that_it_has_revoked_since() {
