@@ -202,4 +202,13 @@ impl Fixture {
     pub(crate) fn take_outputs(&mut self) -> Vec<Output> {
         self.outbox.drain(..).collect()
     }
+
+    /// Takes the outputs, and returns the provider of each stream that they open.
+    pub(crate) fn take_asked(&mut self) -> Vec<NodeId> {
+        let opened = self.outbox.drain(..).filter_map(|output| match output {
+            Output::OpenSession(open) => Some(open.provider),
+            _ => None,
+        });
+        opened.collect()
+    }
 }

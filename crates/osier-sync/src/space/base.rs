@@ -133,3 +133,26 @@ impl SpaceBase {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use crate::fixture::{Fixture, OWNER, founded, node};
+
+    #[test]
+    fn without_a_durable_roster_nobody_is_listed_and_applications_hear_nothing() {
+        for log in [None, Some(Arc::new(founded()))] {
+            let mut fixture = Fixture::closed();
+            let has_roster = log.is_some();
+            let base = SpaceBase::new(fixture.setup.ticket.clone(), log);
+            base.tell_applications(&mut SpaceContext {
+                cx: fixture.cx(),
+                topics: &mut BTreeMap::new(),
+            });
+            assert_eq!(base.lists(node(OWNER)), has_roster);
+            assert_eq!(fixture.take_outputs().len(), usize::from(has_roster));
+        }
+    }
+}

@@ -159,3 +159,30 @@ pub(super) fn refetch_turned_away(
         completion.fall_behind(base, BehindCause::Gap, cx);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use osier_core::Writing;
+
+    use super::*;
+    use crate::fixture::{Fixture, MEMBER, node};
+
+    #[test]
+    fn a_node_without_access_loses_its_subscription_and_keeps_its_roster_stream() {
+        for (mut fixture, has_access) in [
+            (Fixture::closed(), false),
+            (Fixture::new(MEMBER, Writing::Open), true),
+        ] {
+            let base = fixture.base();
+            let cx = &mut fixture.cx();
+            let subscription = cx.next_session(node(9), Side::Publisher);
+            cx.next_session(node(9), Side::Roster);
+            expel(&base, cx);
+            match &fixture.take_outputs()[..] {
+                [] => assert!(has_access),
+                [Output::CancelSession { key, .. }] => assert!(!has_access && *key == subscription),
+                outputs => panic!("{outputs:?}"),
+            }
+        }
+    }
+}

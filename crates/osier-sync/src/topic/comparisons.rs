@@ -150,3 +150,30 @@ pub(super) fn periodic_due(base: &mut Base, completion: &mut Completion, cx: &mu
         sessions::open(base, completion, *node, true, cx);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use osier_core::Writing;
+
+    use super::*;
+    use crate::{
+        fixture::{Fixture, MEMBER, OWNER, node},
+        topic::links,
+    };
+
+    #[test]
+    fn periodic_comparisons_slow_down_and_ask_no_provider_that_has_never_drained() {
+        let mut fixture = Fixture::new(MEMBER, Writing::Open);
+        let (mut base, mut completion) = fixture.parts();
+        let cx = &mut fixture.cx();
+        links::add_neighbor(&mut base, &mut completion.history, node(OWNER), cx);
+        let mut intervals = Vec::new();
+        for _ in 0..20 {
+            periodic_due(&mut base, &mut completion, cx);
+            intervals.push(base.mode.replica().unwrap().comparisons.interval());
+        }
+        assert_eq!(intervals[0], limit::PERIODIC_MIN.times(2));
+        assert_eq!(intervals[19], limit::PERIODIC_MAX);
+        assert_eq!(fixture.take_asked(), []);
+    }
+}

@@ -104,3 +104,24 @@ fn open_planned_sessions(base: &mut Base, completion: &mut Completion, cx: &mut 
         cx.wake_at(TopicTimer::Evaluate, at);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use osier_core::Writing;
+
+    use super::*;
+    use crate::fixture::{Fixture, MEMBER, OWNER, node};
+
+    #[test]
+    fn a_member_asks_a_connected_archive_once_and_is_not_complete_meanwhile() {
+        let mut fixture = Fixture::new(MEMBER, Writing::Open);
+        let (mut base, mut completion) = fixture.parts();
+        let cx = &mut fixture.cx();
+        links::add_neighbor(&mut base, &mut completion.history, node(OWNER), cx);
+        for _ in 0..2 {
+            run(&mut base, &mut completion, cx);
+        }
+        assert_eq!(fixture.take_asked(), [node(OWNER)]);
+        assert!(!completion.is_complete());
+    }
+}

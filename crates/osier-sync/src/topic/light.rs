@@ -159,3 +159,39 @@ fn update_interests(base: &mut Base, cx: &mut Context<'_>) {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use osier_core::{Role, Writing};
+
+    use super::*;
+    use crate::{
+        LightSetup,
+        fixture::{Fixture, MEMBER},
+    };
+
+    /// `LGT-2`.
+    #[test]
+    fn a_cache_without_a_share_of_the_budget_becomes_a_replica_by_one_commit() {
+        for (has_share, expected) in [(true, 0), (false, 1)] {
+            let mut fixture = Fixture::new(MEMBER, Writing::Open);
+            fixture.setup.role = Role::Replay;
+            fixture.setup.light = Some(LightSetup {
+                demand: Demand::Screens,
+                is_cache: true,
+            });
+            let (mut base, mut completion) = fixture.parts();
+            let cx = &mut fixture.cx();
+            if has_share {
+                cx.budget.add(cx.topic, Demand::Screens);
+            }
+            for _ in 0..2 {
+                tend(&mut base, &mut completion, cx);
+                assert_eq!(is_becoming_replica(&base, cx), !has_share);
+            }
+            let mut outputs = fixture.take_outputs();
+            outputs.retain(|output| matches!(output, Output::Commit(_)));
+            assert_eq!(outputs.len(), expected);
+        }
+    }
+}

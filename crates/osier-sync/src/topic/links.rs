@@ -356,3 +356,31 @@ pub(super) fn add_neighbor(
     }
     update_link(base, history, node, LinkChange::Neighbor(true), cx);
 }
+
+#[cfg(test)]
+mod tests {
+    use osier_core::Writing;
+
+    use super::*;
+    use crate::fixture::{Fixture, MEMBER, OWNER, node};
+
+    #[test]
+    fn only_trusted_peers_are_dialled_again_and_only_while_they_are_out_of_reach() {
+        let stranger = node(9);
+        for is_in_reach in [true, false] {
+            let mut fixture = Fixture::new(MEMBER, Writing::Open);
+            let (mut base, mut completion) = fixture.parts();
+            let cx = &mut fixture.cx();
+            for peer in [node(OWNER), stranger] {
+                connected(&mut base, &mut completion.history, peer, cx);
+                if !is_in_reach {
+                    connection_lost(&mut base, &mut completion.history, peer, cx);
+                }
+            }
+            dial_lost(&mut base, &completion, cx);
+            let is_planned = |peer| cx.schedule.is_set((cx.topic, TopicTimer::Retry(peer)));
+            assert_eq!(is_planned(node(OWNER)), !is_in_reach);
+            assert!(!is_planned(stranger));
+        }
+    }
+}

@@ -168,3 +168,26 @@ fn next_attempt(peer: &Peer, now: Instant) -> Option<Instant> {
         None => peer.retry_at(),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use osier_core::Writing;
+
+    use super::*;
+    use crate::{
+        fixture::{Fixture, MEMBER, OWNER, node},
+        topic::links,
+    };
+
+    #[test]
+    fn a_status_names_the_awaited_archive() {
+        let mut fixture = Fixture::new(MEMBER, Writing::Open);
+        let (mut base, mut completion) = fixture.parts();
+        let cx = &mut fixture.cx();
+        links::add_neighbor(&mut base, &mut completion.history, node(OWNER), cx);
+        let state = state(&base, &completion, cx.now);
+        assert_eq!(state.phase, TopicPhase::Syncing);
+        assert_eq!(state.waiting, [node(OWNER)]);
+        assert!(state.providers[0].trusted && state.providers[0].connected);
+    }
+}
