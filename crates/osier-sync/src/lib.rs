@@ -18,6 +18,8 @@
 //! | `pace`, `budget`, `sleep` | when a download is slow, how caches share space, and whether the node was suspended |
 //! | `audience`, `authors` | who may receive and retract under a roster |
 //! | `chains`, `cuts`, `review` | which entries of a former writer count, and when that is looked at again |
+//! | `branches` | what an owner signs again when its own chain has forked |
+//! | `log` | how a range of the local log is read |
 //! | `call` | the steps of a revocation, of overwriting a value and of replacing a server |
 //! | `reason` | the texts that explain an outcome to people |
 //! | `context`, `routes`, `schedule` | what a topic shares with others: names, timers, outputs |

@@ -1,7 +1,7 @@
 //! The state machine of one topic: it routes each event to the parts that must hear of it, and then runs the steps of
 //! `Topic::follow_up`.
 //!
-//! A part keeps its state private, and uses only the parts below it. `docs/architecture.md` lists them in order, and
+//! A part uses only the parts below it, and changes their state through their methods. `docs/architecture.md` lists them in order, and
 //! `cargo xtask arrows` holds the code to that list.
 
 pub(crate) mod authority;

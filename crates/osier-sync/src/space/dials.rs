@@ -2,6 +2,8 @@
 //!
 //! It *follows* each archive, and so hears of a record at once. It *visits* another peer when there is a sign that
 //! their rosters differ.
+//!
+//! It owns the next dial of each peer, and the timers of the search for a sequencer that does not answer.
 
 use std::{collections::BTreeMap, sync::Arc};
 

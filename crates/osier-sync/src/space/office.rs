@@ -1,4 +1,6 @@
 //! How the sequencer answers a request or a term (`ROS-20`, `CLO-10`).
+//!
+//! It has no state of its own.
 
 use std::borrow::Cow;
 

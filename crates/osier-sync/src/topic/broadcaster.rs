@@ -1,4 +1,6 @@
 //! Signs outgoing gossip, and paces ephemeral items (`GOS-10`). No message exceeds gossip's size limit.
+//!
+//! It owns the sequence number of this node's gossip, and the rate limit of ephemeral items.
 
 use osier_core::{Instant, TokenBucket};
 use osier_session::{Gossip, GossipMessage, encode_gossip};

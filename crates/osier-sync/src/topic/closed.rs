@@ -1,4 +1,6 @@
 //! Brings a closed topic's store and streams in line with a new roster (`CLO-6`, `CLO-7`).
+//!
+//! It has no state of its own.
 
 use std::sync::Arc;
 

@@ -1,4 +1,6 @@
 //! Takes offers. On a sequencer, it also tells the space what may call for an amendment (`CLO-15`, `CLO-16`).
+//!
+//! It owns the news that the space has yet to take, and the offers in which a former sequencer hands over.
 
 use std::{collections::BTreeSet, sync::Arc};
 

@@ -1,4 +1,6 @@
 //! Opens the sessions that compare histories again, when their timers fire (`GOS-8`, `GOS-210`).
+//!
+//! It has no state of its own.
 
 use osier_core::{Instant, NodeId};
 use osier_status::BehindCause;

@@ -1,7 +1,7 @@
 //! Whether the topic is complete, and what watchers were last told of that.
 //!
 //! The verdict is a pure function of [`Completion::facts`]. No session that began before the last sign of loss counts among
-//! them (`CMP-216`), and [`Completion::fall_behind`] is where such a sign arrives. The parts above borrow the history and the
+//! them (`CMP-216`), and `ask_trusted_again` voids the evidence of earlier ones. The parts above borrow the history and the
 //! buckets through this one.
 
 mod behind;

@@ -1,4 +1,6 @@
 //! Computes the verdict after the facts have changed, and opens the sessions that it still needs.
+//!
+//! It has no state of its own.
 
 use osier_policy::{Failure, Verdict, next_to_ask, no_provider_at, verdict, wake_at};
 

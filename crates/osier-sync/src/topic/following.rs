@@ -1,4 +1,6 @@
 //! What the events of a subscription mean, apart from the entries that it brings (`TML-14`).
+//!
+//! It has no state of its own.
 
 use osier_core::{NodeId, RefuseReason};
 use osier_session::ClientEnd;

@@ -1,4 +1,6 @@
 //! Sends and receives gossip (`GOS-201`). It is best effort; sessions repair any loss.
+//!
+//! It owns the entries whose authenticity is not known yet. None of those is committed before it is.
 
 use osier_core::{Entry, Instant, NodeId, SignedEntry, Verified, WireEntry, authenticate};
 use osier_session::{Gossip, Summary, Watermark, decode_gossip};

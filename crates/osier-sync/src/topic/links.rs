@@ -1,4 +1,6 @@
 //! Reachability and redialling. A peer is reachable through gossip or a session connection.
+//!
+//! It has no state of its own.
 
 pub(super) mod redial;
 

@@ -2,6 +2,8 @@
 //!
 //! An entry that is too large for gossip comes by a session, as history does. Applications must
 //! still notify of it, and must not show a spinner for it.
+//!
+//! It owns since when this node is present, and the first entry that gossip has shown of each author, up to a limit.
 
 use std::collections::{BTreeMap, BTreeSet};
 

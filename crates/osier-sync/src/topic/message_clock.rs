@@ -1,5 +1,7 @@
 //! Dates this node's messages so that each follows those that it has seen, whichever clock is wrong
 //! (`TML-17`).
+//!
+//! It owns the readings of the archives' clocks, and the times of the newest messages.
 
 use std::collections::BTreeSet;
 

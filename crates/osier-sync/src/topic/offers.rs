@@ -2,6 +2,8 @@
 //! (`ENT-242`). A former sequencer offers all that it has.
 //!
 //! A light node that acts as a replay node offers an archive its own entries (`LGT-17`).
+//!
+//! It owns the running offer, of which there is at most one, and the attempts that pace the next.
 
 use osier_core::{Duration, Instant, NodeId, RecordHash, StoreId};
 use osier_session::{ClientEnd, OfferScope, RefuseReason};

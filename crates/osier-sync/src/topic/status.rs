@@ -1,4 +1,6 @@
 //! Snapshots of a topic, for new watchers and `status`.
+//!
+//! It has no state of its own.
 
 pub(super) mod next_step;
 

@@ -1,5 +1,7 @@
 //! Tells the nodes that follow this node's log where it ends (`TML-13`), and tells the light nodes
 //! among them what gossip would (`LGT-10`).
+//!
+//! It owns one record for each subscriber, and the last signed end, which all of them share.
 
 use std::{collections::BTreeMap, sync::Arc};
 

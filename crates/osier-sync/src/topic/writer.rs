@@ -1,4 +1,6 @@
 //! Whether a write is refused, held or committed, and how ephemeral items are sent (`GOS-10`).
+//!
+//! It has no state of its own.
 
 use bytes::Bytes;
 use osier_core::{Coverage, Entry, EntryHash, Kind, Retraction, Role, Timestamp, Verified};

@@ -1,4 +1,4 @@
-//! The only ways in which a provider's evidence ends outside its own session (`CMP-33`).
+//! The only ways in which the evidence of a provider's session or refresh ends outside that session (`CMP-33`).
 
 use osier_core::Instant;
 use osier_policy::{Outcome, Phase, UNTRUSTED_MARKER_TTL};
