@@ -347,6 +347,7 @@ impl Builder {
         let osier = self.assemble(Storage::Directory, secret, store);
         let buckets = &osier.inner.buckets;
         buckets.attach_to_store().await?;
+        osier.finish_interrupted_joins().await?;
         if !self.offline {
             osier.inner.node().await?;
             if self.keeps_port
@@ -376,6 +377,7 @@ impl Builder {
         }
         self.data_dir = PathBuf::new();
         let osier = self.assemble(Storage::SoleFile, secret, store);
+        osier.finish_interrupted_joins().await?;
         osier.inner.node().await?;
         osier.resume_grant_copies()?;
         osier.tend_closed_spaces();

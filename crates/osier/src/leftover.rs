@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use osier_core::{EntryHash, NodeId, Retraction, Role, Seq, SpaceLink, Ticket, TopicId, WireEntry};
 use osier_session::{View, ViewError};
 use osier_status::TopicPhase;
+use osier_store::Store;
 use osier_sync::{Archived, retracted_beyond_cut};
 
 use crate::{
@@ -101,6 +102,38 @@ impl Osier {
             ticket: stored.ticket.map(|text| text.parse()).transpose()?,
             recovery_link: stored.recovery_link.map(|text| text.parse()).transpose()?,
         })
+    }
+
+    /// Call it before the topics open. A leftover that cannot be put back stays, and the node still starts.
+    pub(crate) async fn finish_interrupted_joins(&self) -> Result<()> {
+        for id in self.inner.store()?.topics_with_leftover()? {
+            if let Err(error) = self.finish_interrupted_join(id).await {
+                tracing::warn!("cannot put back what was kept of {}: {error}", id.short());
+            }
+        }
+        Ok(())
+    }
+
+    /// A join stores its topic before it puts the leftover back, and a crash or a full disk may come between. The topic
+    /// must not be open.
+    pub(crate) async fn finish_interrupted_join(&self, leftover: TopicId) -> Result<()> {
+        let store = self.inner.store()?;
+        let id = store.leftover(leftover)?.roster_of().unwrap_or(leftover);
+        let Ok(topic) = self.topic(id) else {
+            return Ok(());
+        };
+        // An interrupted leave has a leftover beside its topic too, but that topic is whole.
+        let is_interrupted = if store.has_kept_roster(id)? {
+            store.roster_journal(id)?.is_empty()
+        } else {
+            store.leftover(id)?.entries > 0
+                && (store.notes(id)?.has_lost_entries
+                    || store.snapshot(id)?.summary().set.count() == 0)
+        };
+        if !is_interrupted {
+            return Ok(());
+        }
+        blocking(move || restore_leftover(&store, &topic.ticket)).await
     }
 
     /// Deletes one of [`Osier::leftovers`] for good.
@@ -228,6 +261,12 @@ impl Space {
         let (store, id) = (self.control().inner.store()?, self.id());
         blocking(move || Ok(store.keep_recovery_link(id, link.to_string())?)).await
     }
+}
+
+/// For a topic that was joined again. It holds back writes until it has fetched this node's other entries.
+pub(crate) fn restore_leftover(store: &Store, ticket: &Ticket) -> Result<()> {
+    store.lose_completeness(&[ticket.topic()].into())?;
+    Ok(store.restore_leftover(ticket)?)
 }
 
 /// What these entries retract.

@@ -13,7 +13,7 @@ use super::{Osier, TOPICS_MAX};
 use crate::{
     error::{Error, Result},
     join_options::JoinOptions,
-    leftover::{Kept, LastCopies},
+    leftover::{Kept, LastCopies, restore_leftover},
     light::{JoinRole, LIGHT_ENTRIES},
     page::{self, blocking},
     pending::await_delivery,
@@ -209,8 +209,7 @@ impl Osier {
             let record = record.clone();
             let save = move || {
                 store.set_topic_with(id, &record, settings)?;
-                store.lose_completeness(&[id].into())?;
-                Ok(store.restore_leftover(&ticket)?)
+                restore_leftover(&store, &ticket)
             };
             blocking(save).await?;
         }
@@ -221,6 +220,9 @@ impl Osier {
             node.close(id).await?;
         }
         let mut saved = Ok(());
+        if known.is_some() {
+            saved = self.finish_interrupted_join(id).await;
+        }
         let before = known.map_or(Retention::All, |known| known.retention);
         if running.is_none() || before != Retention::All || record.role == Role::Replay {
             let store = self.inner.store()?;
@@ -233,7 +235,7 @@ impl Osier {
                 }
                 Ok(())
             };
-            saved = blocking(save).await;
+            saved = saved.and(blocking(save).await);
         }
         if let Some(node) = running {
             node.open(record).await?;

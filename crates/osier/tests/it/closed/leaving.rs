@@ -81,3 +81,24 @@ async fn the_only_copy_of_a_history_stays_until_it_is_discarded() {
     assert_eq!(topic.info().await.unwrap().entries, 0);
     node.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_join_that_a_crash_has_interrupted_gets_its_leftover_at_the_next_start() {
+    let dir = tempfile::tempdir().unwrap();
+    let open = || osier::Osier::builder().data_dir(dir.path()).open();
+    let node = open().await.unwrap();
+    let topic = node.create_topic("diary").await.unwrap();
+    topic.publish("the last copy").await.unwrap();
+    let (id, before) = (topic.id(), topic.info().await.unwrap().state_hash);
+    let record = node.store().unwrap().topic(id).unwrap().unwrap();
+    node.leave(id).await.unwrap();
+    // The first step of a join.
+    node.store().unwrap().set_topic(id, &record).unwrap();
+    node.shutdown().await;
+
+    let node = open().await.unwrap();
+    let info = node.topic(id).unwrap().info().await.unwrap();
+    assert_eq!(info.state_hash, before);
+    assert!(node.leftovers().unwrap().is_empty());
+    node.shutdown().await;
+}
