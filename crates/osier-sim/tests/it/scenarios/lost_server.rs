@@ -112,6 +112,21 @@ fn a_server_that_was_put_back_raises_a_cut_to_what_it_has_announced() {
     }
 }
 
+/// `CMP-219`.
+#[test]
+fn a_removed_device_learns_from_its_cut_what_was_delivered() {
+    let mut world = club(NodeSpec::peer());
+    let pending = |world: &World| world.detail(AUTHOR, 0).unwrap().pending_entries;
+    world.drop_gossip(AUTHOR, true);
+    world.publish(AUTHOR, 0, 2);
+    world.run_while(SEC, |world| entries(world, SERVER) < 2);
+    assert_eq!((entries(&world, SERVER), pending(&world)), (2, 2));
+    world.remove_member(AUTHOR);
+    world.run_for(90 * SEC);
+    no_violation(&world);
+    assert_eq!(pending(&world), 0);
+}
+
 /// `CLO-15`, `ROS-22`.
 #[test]
 fn the_history_of_a_lost_laptop_waits_for_an_admin_to_take_it() {

@@ -8,7 +8,7 @@ use std::{
     ops::RangeInclusive,
 };
 
-use osier_core::{Currency, Duration, EntryHash, Instant, NodeId, Role, Seq};
+use osier_core::{Currency, Duration, EntryHash, Instant, NodeId, Role, Seq, WriteAccess};
 use osier_policy::{Archived, Heard, Outcome};
 use osier_session::{Appended, Evidence, Lsn, Summary};
 
@@ -96,6 +96,7 @@ impl History {
         }
         // A damaged store may have lost the end of the chain. Its positions will be used again.
         self.ledger.forget_archived_after(base.last_allowed_own());
+        self.confirm_by_cut(base);
     }
 
     /// Handles a durable batch. `is_written_here` says that it comes from a publish command.
@@ -140,6 +141,24 @@ impl History {
     pub(crate) fn on_own_access_changed(&mut self, base: &Base, cx: &Context<'_>) {
         self.ledger.forget_archived_after(base.last_allowed_own());
         self.on_own_chain_changed(cx.now);
+        self.confirm_by_cut(base);
+    }
+
+    /// A removed device gets no further evidence, but its cut lists what the sequencer held.
+    fn confirm_by_cut(&mut self, base: &Base) {
+        let closed = base.authority.roster();
+        let Some(WriteAccess::UpTo(cut)) = closed.and_then(|closed| closed.write_access(base.me))
+        else {
+            return;
+        };
+        for span in cut.spans() {
+            if let Some(first) = Seq::new(span.above_seq.saturating_add(1))
+                && span.entries() > 0
+                && self.pending.recent.contains(&span.tip)
+            {
+                self.confirm(base, first..=span.tip.0);
+            }
+        }
     }
 
     fn on_own_chain_changed(&mut self, now: Instant) {
