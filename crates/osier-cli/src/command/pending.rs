@@ -23,7 +23,13 @@ pub(super) fn require_none(node: &Client, topics: &[Topic]) -> Result {
     let deadline = Instant::now() + CONFIRMATION_WAIT;
     let mut names = Vec::new();
     let mut total = 0;
+    // A node of an earlier release deletes what is pending.
+    let keeps_leftovers = node.get::<Leftovers>("/v1/leftovers").is_ok();
     for topic in topics {
+        // No archive takes these any more, so waiting is no way out.
+        if keeps_leftovers && topic.status.undelivered > 0 {
+            continue;
+        }
         let count = count_after_waiting(node, topic, deadline)?;
         if count > 0 {
             names.push(one_line(&topic.name));
@@ -43,10 +49,10 @@ pub(super) fn require_none(node: &Client, topics: &[Topic]) -> Result {
         "an archive"
     };
     Err(
-        Failure::usage(format!("leaving would delete pending messages in {name}"))
+        Failure::usage(format!("cannot leave while messages are pending in {name}"))
             .because(pending)
             .hint(format!(
-                "Let the node sync with {archive} first, or pass --delete-history. That deletes all other messages here too, which may be the last copies if {archive} is lost"
+                "Let the node sync with {archive} first, or pass --delete-history. That deletes them, and all other messages here too, which may be the last copies if {archive} is lost"
             )),
     )
 }

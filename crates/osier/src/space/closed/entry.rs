@@ -171,10 +171,11 @@ impl Osier {
 
 impl Space {
     pub(super) async fn admit(&self, link: &SpaceLink) -> Result<()> {
-        if self
-            .log()
-            .is_ok_and(|log| has_joined(&log, self.node.id(), link.record()))
-        {
+        let is_device = || {
+            self.log()
+                .is_ok_and(|log| has_joined(&log, self.node.id(), link.record()))
+        };
+        if is_device() {
             return Ok(());
         }
         let seed = random_bytes()?;
@@ -184,7 +185,18 @@ impl Space {
             record: link.record(),
             recovery: LinkKey::of(&SpaceLink::secret_of(&seed)),
         };
-        self.command(join).await.map(drop)
+        let Err(error) = self.command(join).await else {
+            return Ok(());
+        };
+        // Another member may have brought the roster meanwhile, and a device needs no server to return.
+        let is_unreachable = matches!(
+            roster_error(&error),
+            Some(RosterError::SequencerUnreachable(_))
+        );
+        if is_unreachable && is_device() {
+            return Ok(());
+        }
+        Err(error)
     }
 
     /// A thief may have written on a removed device, and all of that would count (`CLO-17`).
