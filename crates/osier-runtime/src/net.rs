@@ -3,6 +3,7 @@
 //! | module | what it holds |
 //! | --- | --- |
 //! | `endpoint`, `transport` | binding iroh's endpoint; dialling and QUIC limits |
+//! | `tls` | the algorithms of connections |
 //! | `relay_access` | a proxy and further authorities for iroh relays |
 //! | `shared`, `outage` | replacing the endpoint when its relay is back after a long outage |
 //! | `congestion` | how much a connection may have in flight |
@@ -41,6 +42,8 @@ mod shared;
 #[cfg_attr(target_family = "wasm", path = "net/no_socket.rs")]
 mod socket;
 mod stream;
+#[cfg_attr(target_family = "wasm", path = "net/browser_tls.rs")]
+mod tls;
 mod transport;
 
 pub(crate) use accept::{Acceptor, Decision, SessionRequest};

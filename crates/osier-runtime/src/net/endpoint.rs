@@ -3,14 +3,13 @@
 use std::borrow::Cow;
 
 use iroh::{
-    Endpoint, NetReportConfig, RelayMode, SecretKey, TransportAddr,
-    address_lookup::AddrFilter,
-    endpoint::{Builder, presets},
+    Endpoint, NetReportConfig, RelayMode, SecretKey, TransportAddr, address_lookup::AddrFilter,
+    endpoint::Builder,
 };
 
 use super::{
     AddressBook, GOSSIP_ALPN, OwnAddresses, Relays, SYNC_ALPN, SharedEndpoint, relay_access,
-    socket, transport::accepted,
+    socket, tls, transport::accepted,
 };
 use crate::{config::NodeConfig, error::NodeError};
 
@@ -57,7 +56,7 @@ fn builder(config: &NodeConfig, relays: &Relays) -> Builder {
     // That check would send a request to port 80 of a relay's host.
     let mut probes = NetReportConfig::default();
     probes.captive_portal_check = false;
-    Endpoint::builder(presets::Minimal)
+    Endpoint::builder(tls::preset())
         .secret_key(SecretKey::from_bytes(&config.secret.to_bytes()))
         .alpns(vec![SYNC_ALPN.to_vec(), GOSSIP_ALPN.to_vec()])
         // Also with an empty map, because a ticket may add a relay to the running node.
