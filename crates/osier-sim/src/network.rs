@@ -1,13 +1,12 @@
 //! Links, connections and streams. A stream is ordered and reliable until its connection breaks. A
 //! cut link holds data back until it heals or the connection times out.
 
-use osier_sync::Request;
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use osier_core::TopicId;
 use osier_session::FrameDecoder;
-use osier_sync::OpenSession;
+use osier_sync::{OpenSession, Request};
 
 use crate::{
     clock::{MS, SEC, Time},

@@ -1,12 +1,11 @@
 //! Feeds engines and executes their outputs.
 
-use osier_sync::Request;
 use std::fmt;
 
 use osier_core::{NodeId, RefuseReason, TopicId};
 use osier_session::{Lsn, Message};
 use osier_status::{CommandError, SyncEvent};
-use osier_sync::{CommandId, Input, Inspection, OpenSession, Output, Reply, SessionEvent};
+use osier_sync::{CommandId, Input, Inspection, OpenSession, Output, Reply, Request, SessionEvent};
 
 use super::{Flaw, NodeEvent, Work, World};
 use crate::{
