@@ -11,7 +11,7 @@ use crate::support::{
     PATIENCE,
     advice::follow_advice,
     files_have,
-    node::{Node, is_complete, lines, reaches},
+    node::{Node, lines, reaches},
     ok, poll, run, wait_until,
 };
 

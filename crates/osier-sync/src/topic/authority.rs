@@ -10,7 +10,7 @@ pub(crate) mod roster;
 use std::sync::{Arc, LazyLock};
 
 use osier_core::{
-    Completeness, Control, Entry, EntryHash, Instant, NodeId, Role, Seq, TopicId, Verified,
+    Completeness, Control, Cut, Entry, EntryHash, Instant, NodeId, Role, Seq, TopicId, Verified,
     WriteAccess, Writing,
 };
 use osier_policy::{AccessList, Rank, TrustList};
@@ -107,11 +107,17 @@ impl Authority {
 
     /// The last entry that stays of a node without write access.
     pub(super) fn revoked_after(&self, node: NodeId) -> Option<Seq> {
-        let Some(closed) = self.roster() else {
+        if self.roster().is_none() {
             return self.records().revoked_after(node);
-        };
-        match closed.write_access(node)? {
-            WriteAccess::UpTo(cut) => cut.last().map(|(seq, _)| seq),
+        }
+        let (seq, _) = self.cut_of(node)?.last()?;
+        Some(seq)
+    }
+
+    /// What the roster still counts of a device without write access.
+    pub(super) fn cut_of(&self, node: NodeId) -> Option<Cut> {
+        match self.roster()?.write_access(node)? {
+            WriteAccess::UpTo(cut) => Some(cut),
             WriteAccess::All => None,
         }
     }

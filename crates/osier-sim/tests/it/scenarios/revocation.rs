@@ -260,7 +260,13 @@ fn with_declared_loss(declarer: usize) -> World {
 }
 
 fn shows_loss(world: &World) -> [bool; 3] {
-    [OWNER, OTHER, LIGHT].map(|node| world.detail(node, 0).unwrap().lost_before.is_some())
+    [OWNER, OTHER, LIGHT].map(|node| {
+        world
+            .detail(node, 0)
+            .expect("it runs")
+            .lost_before
+            .is_some()
+    })
 }
 
 fn dismiss_on_owner(world: &mut World) {

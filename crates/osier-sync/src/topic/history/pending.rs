@@ -8,7 +8,7 @@ use std::{
     ops::RangeInclusive,
 };
 
-use osier_core::{Currency, Duration, EntryHash, Instant, NodeId, Role, Seq, WriteAccess};
+use osier_core::{Currency, Duration, EntryHash, Instant, NodeId, Role, Seq};
 use osier_policy::{Archived, Heard, Outcome};
 use osier_session::{Appended, Evidence, Lsn, Summary};
 
@@ -146,9 +146,7 @@ impl History {
 
     /// A removed device gets no further evidence, but its cut lists what the sequencer held.
     fn confirm_by_cut(&mut self, base: &Base) {
-        let closed = base.authority.roster();
-        let Some(WriteAccess::UpTo(cut)) = closed.and_then(|closed| closed.write_access(base.me))
-        else {
+        let Some(cut) = base.authority.cut_of(base.me) else {
             return;
         };
         for span in cut.spans() {
