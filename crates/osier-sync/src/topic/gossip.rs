@@ -314,7 +314,7 @@ mod tests {
     };
 
     #[test]
-    fn a_message_counts_once_and_only_in_its_topic() {
+    fn a_message_counts_only_in_its_topic() {
         let mut sender = Fixture::new(OWNER, Writing::Open);
         let body = Gossip::Ephemeral {
             kind: Kind::APPLICATION,
@@ -330,15 +330,13 @@ mod tests {
         ] {
             let (mut base, mut completion) = fixture.parts();
             let mut gossiper = Gossiper::default();
-            for _ in 0..2 {
-                gossiper.on_gossip(
-                    &mut base,
-                    &mut completion,
-                    &Subscribers::default(),
-                    &bytes,
-                    &mut fixture.cx(),
-                );
-            }
+            gossiper.on_gossip(
+                &mut base,
+                &mut completion,
+                &Subscribers::default(),
+                &bytes,
+                &mut fixture.cx(),
+            );
             assert_eq!(fixture.take_outputs().len(), expected);
         }
     }

@@ -163,6 +163,7 @@ fn update_interests(base: &mut Base, cx: &mut Context<'_>) {
 #[cfg(test)]
 mod tests {
     use osier_core::{Role, Writing};
+    use osier_session::Keep;
 
     use super::*;
     use crate::{
@@ -176,6 +177,7 @@ mod tests {
         for (has_share, expected) in [(true, 0), (false, 1)] {
             let mut fixture = Fixture::new(MEMBER, Writing::Open);
             fixture.setup.role = Role::Replay;
+            fixture.setup.keep = Some(Keep::Newest { entries: 10 });
             fixture.setup.light = Some(LightSetup {
                 demand: Demand::Screens,
                 is_cache: true,
