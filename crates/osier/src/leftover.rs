@@ -156,13 +156,7 @@ impl Topic {
             return None;
         }
 
-        // A node without room never gets synced, and leaving must free its disk. But its sessions end before it uploads,
-        // so it may still hold what an archive has lost.
-        let ledger = self.stored_ledger().ok()?;
-        let lacks_only_room = detail.refusal.is_some()
-            && archives_in_reach(&state).all(|archive| archive.caveat.is_none())
-            && !ledger.is_some_and(|ledger| ledger.knows_a_former_store());
-        let is_synced = state.phase == TopicPhase::Synced || lacks_only_room;
+        let is_synced = state.phase == TopicPhase::Synced;
         let archives: Vec<_> = archives_in_reach(&state)
             .map(|archive| archive.node)
             .collect();

@@ -103,17 +103,13 @@ impl Topic {
         {
             return Ok(Archived::everything());
         }
-        let ledger = self.stored_ledger()?;
+        let stored = self.inner.store()?.ledger(self.id())?;
+        let ledger = stored.as_deref().and_then(StoredLedger::decode);
         let archived = ledger.map_or_else(Archived::default, |ledger| ledger.archived().clone());
         if self.is_closed() {
             return Ok(archived.before_first_gap());
         }
         Ok(archived)
-    }
-
-    pub(crate) fn stored_ledger(&self) -> Result<Option<StoredLedger>> {
-        let stored = self.inner.store()?.ledger(self.id())?;
-        Ok(stored.as_deref().and_then(StoredLedger::decode))
     }
 }
 

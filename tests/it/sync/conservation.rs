@@ -134,33 +134,21 @@ fn the_owner_takes_what_a_restore_and_a_revocation_have_left_with_a_member() {
     }
 }
 
-/// STO-231.
+/// STO-231. Its sessions end before it uploads, so it cannot know what the archive lacks.
 #[test]
-fn a_full_member_that_leaves_keeps_its_history_only_after_a_loss() {
+fn a_full_member_that_leaves_keeps_its_history() {
     let limit = [("OSIER_LIMITS_TOPIC_BYTES_MAX", "20000")];
-    for has_loss in [false, true] {
-        let mut owner = Node::start();
-        let member = Node::start_with(Folder::new(), &limit);
-        member.join(&owner.new_topic(TOPIC));
-        owner.publish_lines(TOPIC, &lines(&"long".repeat(2_500), 3));
-        member.until_state(TOPIC, |state| is_complete(state) && state["entries"] == 3);
-        let folder = member.stop();
-        if has_loss {
-            owner = restored(owner, |_| {});
-            owner.ok(&["topic", "declare-complete", TOPIC, "--yes"]);
-            owner.ok(&["topic", "dismiss-loss", TOPIC]);
-        }
-        owner.ok(&["publish", TOPIC, "--text", "one too many"]);
-        let member = Node::start_with(folder, &limit);
-        wait_until("it is full", || {
-            member.ok(&["status"]).contains("limit of 20000 bytes")
-        });
-        member.ok(&["topic", "leave", TOPIC]);
-        let kept = member.ok(&["topic", "leftovers", "--json"]);
-        let kept: serde_json::Value = serde_json::from_str(&kept).unwrap();
-        let expected = has_loss.then_some(3);
-        assert_eq!(kept["leftovers"][0]["entries"].as_u64(), expected);
-    }
+    let owner = Node::start();
+    let member = Node::start_with(Folder::new(), &limit);
+    member.join(&owner.new_topic(TOPIC));
+    owner.ok(&["publish", TOPIC, "--text", &"long".repeat(7_500)]);
+    member.until_state(TOPIC, |state| state["entries"] == 1);
+    owner.ok(&["publish", TOPIC, "--text", "one too many"]);
+    wait_until("it is full", || {
+        member.ok(&["status"]).contains("limit of 20000 bytes")
+    });
+    member.ok(&["topic", "leave", TOPIC]);
+    assert!(member.ok(&["topic", "leftovers"]).contains("entries: 1"));
 }
 
 /// ENT-243.

@@ -116,16 +116,6 @@ impl StoredLedger {
         &self.value.archived
     }
 
-    /// Whether an archive has been restored, wiped or revoked, so that the present ones may lack what it had.
-    pub fn knows_a_former_store(&self) -> bool {
-        let value = &self.value;
-        let stores = value.stores.iter();
-        let nodes: BTreeSet<NodeId> = stores
-            .map(|store| value.checkpoints[store.newest].node)
-            .collect();
-        nodes.len() < value.stores.len() || !value.dormant.is_empty()
-    }
-
     /// Opens it for a new run of the node `me`. `rows` are the contents of the table.
     pub fn open(
         self,
