@@ -994,6 +994,10 @@ impl Topic {
         self.completion.history.has_everything(&self.base)
     }
 
+    pub(crate) fn has_lost_entries(&self) -> bool {
+        self.completion.history.has_lost_entries()
+    }
+
     pub(crate) fn vouches_for_itself(&self) -> bool {
         self.completion.history.vouches_for_itself(&self.base)
     }

@@ -10,7 +10,7 @@ use crate::support::{
     node::{Folder, Node, arg, is_complete, lines, reaches},
     ok,
     program::Program,
-    wait_until,
+    run, wait_until,
 };
 
 const TOPIC: &str = "general";
@@ -132,6 +132,39 @@ fn the_owner_takes_what_a_restore_and_a_revocation_have_left_with_a_member() {
         });
         node.ok(&["check"]);
     }
+}
+
+/// CLO-11.
+#[test]
+fn a_restored_server_does_not_hand_over_while_a_member_has_what_it_has_lost() {
+    let club = Club::found();
+    let (member, second) = (club.admit(), Node::start());
+    let Club { server, owner } = club;
+    owner.ok(&["space", "add-archive", "club", &token_of(&second)]);
+    publish(&member, "early");
+    wait_until("both archives have it", || {
+        has(&server, "early") && has(&second, "early")
+    });
+    second.until_state(TOPIC, is_complete);
+    let [owner, second] = [owner, second].map(Node::stop);
+    let mut away = None;
+    let server = restored(server, |server| {
+        publish(&member, "late");
+        wait_until("it is delivered", || has(server, "late"));
+        away = Some(member.stop());
+    });
+    let [owner, second] = [owner, second].map(Node::start_in);
+    let move_to_second = ["space", "move", "club", &token_of(&second)];
+    wait_until("the owner is told why", || {
+        refusal(&owner, &move_to_second).contains("has lost part of the space")
+    });
+
+    let _member = Node::start_in(away.unwrap());
+    wait_until("it is back", || has(&server, "late"));
+    wait_until("the space has moved", || {
+        run(&owner.data(), &move_to_second).status.success()
+    });
+    assert!(has(&second, "late"));
 }
 
 /// STO-231. Its sessions end before it uploads, so it cannot know what the archive lacks.

@@ -102,6 +102,7 @@ impl Handovers {
         let now = sx.cx.now;
         self.resignation
             .take_if(|resignation| resignation.until <= now || old != sx.cx.me);
+        self.refuse_while_recovering(base, sx);
         if self.resignation.is_some() {
             base.set_freeze(
                 Freeze {
@@ -133,6 +134,23 @@ impl Handovers {
             Err(refusal) => return Some((takeover.from, refusal)),
         }
         None
+    }
+
+    /// Only this node knows that it has lost entries. Its successor would report "complete" without them, and no loss.
+    fn refuse_while_recovering(&mut self, base: &mut SpaceBase, sx: &mut SpaceContext<'_>) {
+        let Some(key) = self
+            .resignation
+            .as_ref()
+            .and_then(|resignation| resignation.unanswered)
+        else {
+            return;
+        };
+        let topics = base.topics().iter().copied();
+        if !sx.all_are(topics, |topic| !topic.has_lost_entries()) {
+            self.resignation = None;
+            let answer = Exchange::Resigned(Err(Refusal::Incomplete));
+            base.streams.send(key, answer, &mut sx.cx);
+        }
     }
 
     pub(super) fn deadlines(&self) -> impl Iterator<Item = Instant> {

@@ -75,7 +75,7 @@ impl History {
         let refusal = if base.authority.upgraded_log().is_some() {
             "a loss in a closed space is dismissed for the whole space, by its owner"
         } else if self.completeness.declared.is_none() && self.lost_before(base).is_some() {
-            "another archive has declared this loss; dismiss it there"
+            "another archive has declared this loss; dismiss it there, or here after revoking that archive"
         } else {
             let mut record = self.completeness;
             record.declared = None;

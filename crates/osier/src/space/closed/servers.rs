@@ -51,8 +51,8 @@ impl Space {
     /// It takes the owner's recovery link, unless this device still has that.
     ///
     /// # Errors
-    /// As [`Space::add_archive`], if the link is not the owner's, or if the new server is still fetching the history.
-    /// It is an archive then, so call again later.
+    /// As [`Space::add_archive`], if the link is not the owner's, if the old server has lost entries, or if the new one is
+    /// still fetching the history. It is an archive then, so call again later.
     pub async fn move_to(&self, token: &ServerToken, recovery: Option<&SpaceLink>) -> Result<()> {
         let owner_key = self.owner_key(recovery)?;
         self.add_archive(token).await?;
