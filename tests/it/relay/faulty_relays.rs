@@ -20,7 +20,7 @@ use crate::{
         client::Client,
         json as json_of,
         node::{Folder, Node},
-        osier,
+        osier, wait_until,
     },
 };
 
@@ -135,10 +135,16 @@ fn a_mirror_outlives_its_node() {
         .expect("osier starts");
     let mut client = Client::connect(&there);
     client.publish_all([&testing::note(1, 1, "before")]);
-    here.until_status("lobby", |status| status["entries"] == 1);
+    // An event that arrives both live and from the store can take two entries.
+    let until_notes = |node: &Node, count: u64| {
+        wait_until("they are mirrored", || {
+            Client::connect(node).count(&[json!({ "kinds": [1] })])["count"] == count
+        });
+    };
+    until_notes(&here, 1);
     let here = Node::start_in(here.kill());
     client.publish_all([&testing::note(1, 2, "after")]);
-    here.until_status("lobby", |status| status["entries"] == 2);
+    until_notes(&here, 2);
     mirror.kill().expect("our own child can be killed");
     mirror.wait().expect("a killed child ends");
 }

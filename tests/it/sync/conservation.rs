@@ -161,6 +161,8 @@ fn a_restored_server_does_not_hand_over_while_a_member_has_what_it_has_lost() {
 
     let _member = Node::start_in(away.unwrap());
     wait_until("it is back", || has(&server, "late"));
+    // The second archive was away, so only a person can say that nothing else is missing.
+    server.ok(&["topic", "declare-complete", "--all", "--yes"]);
     wait_until("the space has moved", || {
         run(&owner.data(), &move_to_second).status.success()
     });
