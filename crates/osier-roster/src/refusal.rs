@@ -74,12 +74,14 @@ pub enum Refusal {
         "the space's server has signed two versions of its roster; the owner must name a server again"
     )]
     Forked,
-    #[error("the server is busy with another change, or is still fetching the space; try again")]
+    #[error(
+        "the server is busy with another change, or is still fetching the space; try again, and if it lasts, see `osier status` on that server"
+    )]
     Busy,
     #[error("the space's server cannot use its store; tell its operator")]
     Storage,
     #[error(
-        "the server has lost part of the space, and has not got it back; wait for the members that have it, or have the owner declare it lost with `osier space replace-server`"
+        "the server has lost part of the space, and cannot tell that all of it is back; follow `osier status` on the server, or have the owner declare it lost with `osier space replace-server`"
     )]
     Incomplete,
     #[error(
