@@ -7,7 +7,8 @@ use super::*;
 async fn synced(topic: &Topic) {
     let mut watch = topic.watch_events().await.unwrap();
     while topic.info().await.unwrap().state.unwrap().synced.is_none() {
-        timeout(Duration::from_mins(1), watch.next()).await.unwrap();
+        let event = timeout(Duration::from_mins(1), watch.next()).await;
+        assert!(event.is_ok(), "it stays at {:?}", topic.info().await);
     }
 }
 
