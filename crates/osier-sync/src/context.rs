@@ -90,4 +90,11 @@ impl Context<'_> {
         let topic = self.topic;
         self.routes.next_session(Route { topic, peer, side })
     }
+
+    /// Whether the events of a stream still reach this topic, as those of `side`. A part that waits for any other stream
+    /// would wait for ever.
+    pub(crate) fn is_routed(&self, key: SessionKey, side: Side) -> bool {
+        let route = self.routes.session(key);
+        route.is_some_and(|route| route.topic == self.topic && route.side == side)
+    }
 }

@@ -127,6 +127,22 @@ impl Space {
             SpaceEvent::Poll => {}
         }
         self.advance(sx);
+        if cfg!(debug_assertions) {
+            self.assert_invariants(&sx.cx);
+        }
+    }
+
+    /// The checks walk all state, so only tests and the simulator run them.
+    fn assert_invariants(&self, cx: &Context<'_>) {
+        assert!(
+            self.base.inbox.is_empty() || !matches!(self.step, Step::Idle),
+            "the inbox waits only for a running step"
+        );
+        self.base.streams.assert_invariants(cx);
+        self.commands.assert_invariants();
+        self.handovers.assert_invariants();
+        self.chores.assert_invariants();
+        self.dials.assert_invariants(cx);
     }
 
     fn start(&mut self, topics: Vec<TopicId>, sx: &mut SpaceContext<'_>) {

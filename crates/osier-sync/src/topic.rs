@@ -24,6 +24,7 @@ mod live;
 mod message_clock;
 mod mode;
 mod offers;
+mod origins;
 mod peers;
 mod reviews;
 mod server;
@@ -32,20 +33,15 @@ mod status;
 mod subscribers;
 mod subscriptions;
 mod timelines;
+mod trust;
 mod writer;
 
-use std::sync::Arc;
-
 use osier_core::{
-    Control, Entry, Instant, NodeId, NodeSecret, RecordHash, RefuseReason, TopicId, TopicKeys,
-    Verified,
+    Entry, Instant, NodeId, NodeSecret, RecordHash, RefuseReason, TopicId, TopicKeys, Verified,
 };
-use osier_policy::{Archived, TrustList};
-use osier_roster::Log;
-use osier_session::{
-    Appended, ClientEnd, Hello, RequestKind, RosterOrder, ViewError, limit::WANT_HASHES_MAX,
-};
-use osier_status::{BehindCause, CommandError, CompletionDetail, SyncEvent, TopicState};
+use osier_policy::Archived;
+use osier_session::{Appended, ClientEnd, Hello, RequestKind, RosterOrder};
+use osier_status::{BehindCause, CompletionDetail, SyncEvent, TopicState};
 use rand_chacha::ChaCha20Rng;
 use rand_core::Rng;
 
@@ -58,17 +54,16 @@ use crate::{
         TopicSetup,
     },
     limit::{LIGHT_DEPS_MAX, ROSTER_RETRY_MS},
-    output::{ControlRecord, Introduction, Output, Reply, Request},
+    output::{ControlRecord, Introduction, Output, Request},
     own_chain::{Write, Writes},
     routes::{Route, Routes, Side},
     schedule::TopicTimer,
     space::CAN_SEQUENCE,
     topic::{
-        authority::{TrustChange, roster::Freeze},
         base::Base,
         closed::Directive,
         collector::{Collector, TopicNews},
-        commits::{Batch, BatchOutcome, Declaration, Origin},
+        commits::{Batch, Declaration, Origin},
         completion::Completion,
         gossip::Gossiper,
         history::{History, Loss},
@@ -139,15 +134,28 @@ impl Topic {
         while let Some(refusal) = self.base.next_denial() {
             self.apply(TopicEvent::Input(refusal), cx);
         }
+        if cfg!(debug_assertions) {
+            self.assert_invariants(cx);
+        }
+    }
+
+    /// The checks walk all state, so only tests and the simulator run them.
+    fn assert_invariants(&self, cx: &Context<'_>) {
+        self.base.assert_invariants(cx);
+        self.completion.assert_invariants(&self.base, cx);
+        self.subscribers.assert_invariants(cx);
+        self.server.assert_invariants(&self.base);
+        self.offers.assert_invariants(cx);
+        self.collector.assert_invariants(cx);
+        self.reviews.assert_invariants(&self.base);
+        self.timelines.assert_invariants(&self.base, cx);
     }
 
     fn apply(&mut self, event: TopicEvent, cx: &mut Context<'_>) {
         self.completion
             .history
             .follow_wall_clock(&mut self.base, cx);
-        self.completion.history.ledger_mut().set_lacks_much_text(
-            self.base.commits.held().missing_text.items > WANT_HASHES_MAX as u64,
-        );
+        self.completion.history.follow_missing_text(&self.base);
         // A topic that is complete has been so up to this moment. That does not hold after a
         // suspension, during which the node heard nothing.
         let was_awake = !matches!(event, TopicEvent::Input(Input::Slept { .. }));
@@ -157,7 +165,14 @@ impl Topic {
         match event {
             TopicEvent::Start => self.start(cx),
             TopicEvent::Input(input) => self.on_input(input, cx),
-            TopicEvent::Space(directive) => self.on_directive(directive, cx),
+            TopicEvent::Space(directive) => closed::on_directive(
+                &mut self.base,
+                &mut self.completion,
+                &mut self.timelines,
+                &mut self.collector,
+                directive,
+                cx,
+            ),
             TopicEvent::Timer(timer) => self.on_timer(timer, cx),
         }
         self.follow_up(cx);
@@ -335,8 +350,8 @@ impl Topic {
     }
 
     fn start(&mut self, cx: &mut Context<'_>) {
-        self.start_closed(cx);
         let (base, completion) = (&mut self.base, &mut self.completion);
+        closed::start(base, completion, &mut self.collector, cx);
         if self.offers.has_set_aside() || reviews::may_have_branches(base) {
             self.reviews.plan(cx.now);
         }
@@ -379,14 +394,6 @@ impl Topic {
         completion.history.save_at_stop(base, cx);
     }
 
-    fn trust_stored(&mut self, id: CommandId, edit: TrustChange, cx: &mut Context<'_>) {
-        let before = self.base.authority.trust().clone();
-        let changed = self.base.authority.edit_trust(edit);
-        self.trust_changed(&before, cx);
-        self.confine_trust(cx);
-        cx.reply(id, changed.map(|()| Reply::Done));
-    }
-
     /// Applies the records among entries that the store has yet to get. Those about this node wait
     /// for it, because they change which of its own entries the log has.
     fn apply_unstored_control(&mut self, entries: &[Verified<Entry>], cx: &mut Context<'_>) {
@@ -395,175 +402,21 @@ impl Topic {
         self.apply_control(records, cx);
     }
 
-    /// Applies grants and revocations, which also affect running sessions (`POL-202`).
     fn apply_control(&mut self, records: Vec<ControlRecord>, cx: &mut Context<'_>) {
         if !records.is_empty() && reviews::may_have_branches(&self.base) {
             self.reviews.plan(cx.now);
         }
-        let mut changed = false;
-        for record in records {
-            let is_revocation = matches!(record.control, Control::Revoke { .. });
-            let is_about_me = record.is_about(cx.me);
-            if self.base.authority.note_record(record) {
-                changed = true;
-                if is_about_me {
-                    self.completion
-                        .history
-                        .on_own_access_changed(&self.base, cx);
-                }
-                if is_revocation {
-                    self.timelines.note_revocation(cx.now);
-                }
-                // A cache keeps its own entries in quarantine, and no commit reports that.
-                if is_revocation && (is_about_me || self.offers.has_set_aside()) {
-                    self.on_set_aside(cx.now);
-                }
-            }
-        }
-        if changed {
+        let news = trust::apply_records(&mut self.base, &mut self.completion, records, cx);
+        if news.has_changed {
             self.reviews.note_access_changed();
-            let before = self.base.authority.trust_granted();
-            self.completion
-                .buckets
-                .update(&mut self.base, &self.completion.history, cx);
-            self.trust_changed(&before, cx);
         }
-    }
-
-    fn trust_changed(&mut self, before: &TrustList, cx: &mut Context<'_>) {
-        self.completion.on_trust_changed(&mut self.base, before, cx);
-        refresh::recheck_cache_after_distrust(&mut self.base, &mut self.completion, before, cx);
-    }
-
-    fn start_closed(&mut self, cx: &mut Context<'_>) {
-        if let Some(closed) = self.base.authority.roster() {
-            closed.guard_gossip(cx);
-            self.base.peers.locate_archives(&self.base.authority, cx);
-            self.confine_trust(cx);
-            closed::apply_roster(
-                &mut self.base,
-                &mut self.completion.history,
-                &mut self.collector,
-                cx,
-            );
+        if news.has_revoked {
+            self.timelines.note_revocation(cx.now);
         }
-    }
-
-    fn on_directive(&mut self, directive: Directive, cx: &mut Context<'_>) {
-        match directive {
-            Directive::Follow(log) => {
-                let swarm = self.base.swarm();
-                if self.base.authority.upgraded_log().is_none() && log.roster().is_upgraded() {
-                    closed::end_subscribers(&self.base, cx);
-                }
-                self.follow_roster(&log, cx);
-                if self.base.swarm() != swarm && self.base.is_in_swarm() {
-                    self.base.enter_swarm(cx);
-                }
-            }
-            Directive::Published => {
-                if let Some(closed) = self.base.authority.roster_mut() {
-                    closed.note_published();
-                }
-            }
-            Directive::Freeze(freeze) => self.freeze(freeze, cx),
-            Directive::Found => self.completion.history.found(&mut self.base, cx),
-            Directive::Declare(_)
-                if self.completion.history.vouches_for_itself(&self.base)
-                    && self.completion.is_complete() => {}
-            Directive::Declare(time) => {
-                self.completion
-                    .declare(&mut self.base, None, Declaration::Complete, time, cx);
-            }
-            Directive::Resync => self
-                .completion
-                .fall_behind(&mut self.base, BehindCause::Gap, cx),
+        // A cache keeps its own entries in quarantine, and no commit reports that.
+        if news.has_revoked_me || news.has_revoked && self.offers.has_set_aside() {
+            self.on_set_aside(cx.now);
         }
-    }
-
-    fn follow_roster(&mut self, log: &Arc<Log>, cx: &mut Context<'_>) {
-        let Some(closed) = self.base.authority.roster_mut() else {
-            return;
-        };
-        let change = closed.follow(log, cx);
-        if self.base.authority.is_barred() && !change.was_barred {
-            // The archives go on where this node cannot see them, so they must not count as having left (`POL-205`).
-            self.completion.history.ledger_mut().sleep();
-        }
-        if change.is_decided || change.was_barred {
-            self.base.facts_changed.set();
-            self.base.peers.locate_archives(&self.base.authority, cx);
-            self.timelines.retry_refused(cx.now);
-        }
-        self.confine_trust(cx);
-        if change.has_new_archives {
-            self.trust_archives(cx);
-        }
-        if let Some(before) = change.before.filter(|_| change.is_decided) {
-            closed::expel(&self.base, cx);
-            if before.roster().last_exclusion() != log.roster().last_exclusion() {
-                closed::renew_requests(&mut self.base, &mut self.completion, cx);
-            }
-            self.drop_doubted_answers(&before, log, cx);
-        }
-        closed::ask_admitted_again(&mut self.base, cx);
-        if change.has_own_access_changed {
-            self.completion
-                .history
-                .on_own_access_changed(&self.base, cx);
-        }
-        closed::apply_roster(
-            &mut self.base,
-            &mut self.completion.history,
-            &mut self.collector,
-            cx,
-        );
-        closed::refetch_turned_away(&mut self.base, &mut self.completion, cx);
-    }
-
-    fn confine_trust(&mut self, cx: &mut Context<'_>) {
-        if let Some(before) = self.base.authority.distrust_removed() {
-            self.trust_changed(&before, cx);
-        }
-    }
-
-    fn trust_archives(&mut self, cx: &mut Context<'_>) {
-        let before = self.base.authority.trust_granted();
-        self.completion.restart_provider_wait(cx.now);
-        self.trust_changed(&before, cx);
-        let mut new = self
-            .base
-            .peers
-            .matching(|node, _| self.base.authority.trusts(node));
-        new.retain(|node| before.trusted(*node).is_none());
-        self.base.join_through(&new, cx);
-    }
-
-    fn drop_doubted_answers(&mut self, before: &Log, log: &Log, cx: &mut Context<'_>) {
-        let Some(closed) = self.base.authority.roster_mut() else {
-            return;
-        };
-        for node in closed.narrow(before, log, cx.now) {
-            self.timelines.forget(node, cx);
-            refresh::forget_matches(&mut self.base);
-            following::end(
-                &mut self.base,
-                &mut self.completion,
-                node,
-                SessionResult::Redundant,
-                cx,
-            );
-        }
-    }
-
-    fn freeze(&mut self, freeze: Freeze, cx: &mut Context<'_>) {
-        let before_freeze = self.base.commits.batches_with_entries().next_back();
-        let Some(closed) = self.base.authority.roster_mut() else {
-            return;
-        };
-        closed.freeze(freeze, before_freeze);
-        closed::refetch_turned_away(&mut self.base, &mut self.completion, cx);
-        writer::advance_writes(&mut self.base, &mut self.completion, cx);
     }
 
     /// Handles `Input::Durable`, which also reports a failed commit.
@@ -593,7 +446,13 @@ impl Topic {
                 {
                     self.base.facts_changed.set();
                 }
-                self.on_commit_failed(&pending.origin, &error, cx);
+                origins::on_failed(
+                    &mut self.base,
+                    &mut self.completion,
+                    &pending.origin,
+                    &error,
+                    cx,
+                );
             }
         }
         self.completion.history.cover_reported(&mut self.base);
@@ -607,7 +466,7 @@ impl Topic {
         cx: &mut Context<'_>,
     ) {
         if let Some(write) = &pending.ledger {
-            self.completion.history.ledger_mut().mark_stored(write);
+            self.completion.history.on_ledger_saved(write);
         }
         let stored = pending.outcome(report.as_ref(), self.base.drops_unlinked());
         if let Some(report) = report {
@@ -626,102 +485,18 @@ impl Topic {
             pending.screening.notes,
             cx,
         );
-        let BatchOutcome {
-            withheld,
-            dropped,
-            sent,
-            known,
-            opened_holes,
-            missed,
-        } = stored;
-        let (base, completion) = (&mut self.base, &mut self.completion);
-        match pending.origin {
-            Origin::Own(_, entries) => {
-                writer::on_own_committed(base, completion, entries, &withheld, &dropped, cx);
-            }
-            Origin::Gossip if opened_holes => completion.schedule_hole_check(base, cx),
-            Origin::Gossip | Origin::Notes | Origin::Ledger | Origin::Roster => {}
-            Origin::Edit(Some(session), _) => {
-                refresh::on_refresh_stored(base, completion, session, cx);
-            }
-            Origin::Edit(None, _) => {
-                self.offers.note_cache_ended();
-                light::on_cache_ended(base, completion, cx);
-            }
-            Origin::Subscription(node, end) => {
-                refresh::on_appended_stored(base, &mut completion.history, node, &end);
-            }
-            Origin::Delivered(session, to_gossip) => {
-                sessions::on_stored(base, session, 0, Ok(withheld), cx);
-                gossip::send_entries(base, completion, to_gossip, cx);
-                completion.schedule_hole_check(base, cx);
-            }
-            Origin::Offered(session) => {
-                sessions::on_stored(base, session, 0, Ok(pending.screening.turned_away), cx);
-                completion.schedule_hole_check(base, cx);
-            }
-            Origin::Token(peer, token) => base.peers.set_token(peer, token),
-            Origin::Session(session, batch, token) => {
-                if let Some(token) = token {
-                    base.peers.set_token(session.0, token);
-                }
-                sessions::on_stored(base, session, batch, Ok(withheld), cx);
-                split::update(base, completion, session, sent, known, cx);
-            }
-            Origin::BucketRead(key, evidence) => {
-                completion.read_stored(base, key, Ok(*evidence), cx);
-            }
-            Origin::Trust(command, change) => self.trust_stored(command, change, cx),
-            Origin::Declared(command, record, what) => {
-                completion.history.declared(base, record, what, cx);
-                if let Some(command) = command {
-                    cx.reply(command, Ok(Reply::Done));
-                }
-            }
+        if matches!(pending.origin, Origin::Edit(None, _)) {
+            self.offers.note_cache_ended();
         }
-        if missed {
-            // A new grant admits entries that were dropped earlier.
-            self.completion.fetch_again(&mut self.base, cx);
-        }
-    }
-
-    fn on_commit_failed(&mut self, origin: &Origin, error: &DiskError, cx: &mut Context<'_>) {
-        let (base, completion) = (&mut self.base, &mut self.completion);
-        let failed = || Err(CommandError::from(error));
-        match *origin {
-            Origin::Own(..) => {
-                for (command, _) in base.own.abandon() {
-                    cx.reply(command, failed());
-                }
-                writer::write_own(base, &mut completion.history, cx);
-            }
-            Origin::Edit(Some(session), _)
-            | Origin::Delivered(session, _)
-            | Origin::Offered(session) => {
-                sessions::on_stored(base, session, 0, Err(()), cx);
-            }
-            Origin::Edit(None, _) => base.facts_changed.set(),
-            Origin::Subscription(node, _) => {
-                following::end(base, completion, node, SessionResult::Redundant, cx);
-            }
-            Origin::Gossip => completion.fall_behind(base, BehindCause::Gap, cx),
-            Origin::Session(session, batch, _) => {
-                sessions::on_stored(base, session, batch, Err(()), cx);
-            }
-            Origin::Trust(command, _) | Origin::Declared(Some(command), ..) => {
-                cx.reply(command, failed());
-            }
-            Origin::BucketRead(key, _) => {
-                let doing = "recording a bucket's marker";
-                let cause = error.to_string();
-                completion.read_stored(base, key, Err(ViewError { doing, cause }.into()), cx);
-            }
-            Origin::Ledger => completion.history.ledger_not_saved(cx),
-            Origin::Roster => closed::on_roster_not_stored(base, cx),
-            // Losing a token or a note only slows down a later start. Without a declaration, the next change is
-            // refused as incomplete, which tells the owner to make it again.
-            Origin::Token(..) | Origin::Notes | Origin::Declared(None, ..) => {}
-        }
+        let turned_away = pending.screening.turned_away;
+        origins::on_stored(
+            &mut self.base,
+            &mut self.completion,
+            pending.origin,
+            stored,
+            turned_away,
+            cx,
+        );
     }
 
     /// Entries may have been set aside.

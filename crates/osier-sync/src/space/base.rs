@@ -1,4 +1,6 @@
 //! A space's durable roster, its open topics and its lowest parts, which the parts above borrow together.
+//!
+//! The roster here is always on disk. A change is staged in a copy until then.
 
 use std::{collections::BTreeSet, sync::Arc};
 

@@ -1,6 +1,8 @@
 //! What the sequencer of an upgraded space records without a request (`CLO-16`).
 //!
 //! A chore stays until the roster has no more use for it, so one whose commit has failed is done again.
+//!
+//! It owns the dropped branches, declarations and reviews that are not recorded yet. The branches are limited in number.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -308,6 +310,11 @@ impl Chores {
 
     pub(super) fn has_compared(&self, former: NodeId) -> bool {
         self.compared.contains(&former)
+    }
+
+    pub(super) fn assert_invariants(&self) {
+        assert!(self.dropped.len() <= DROPPED_BRANCHES_MAX);
+        assert!(self.seen.len() <= DROPPED_BRANCHES_SEEN_MAX);
     }
 }
 

@@ -1,5 +1,7 @@
 //! This node's own changes to a roster. One is under way at a time, and none outlives its caller's wait: a queued
 //! removal would look finished (`CLO-13`).
+//!
+//! It owns the queue of those commands.
 
 use std::{collections::VecDeque, sync::Arc};
 
@@ -524,6 +526,13 @@ impl Commands {
                 .streams
                 .send(key, Exchange::Refused { id, refusal }, cx),
             None => self.on_refused(base, to, &refusal, cx),
+        }
+    }
+
+    pub(super) fn assert_invariants(&self) {
+        assert!(self.queue.len() <= limit::ROSTER_COMMANDS_MAX);
+        for waiting in self.queue.iter().skip(1) {
+            assert!(waiting.sent.is_none(), "one command is under way at a time");
         }
     }
 }

@@ -4,6 +4,7 @@
 //! their rosters differ.
 //!
 //! It owns the next dial of each peer, and the timers of the search for a sequencer that does not answer.
+//! A node never dials itself.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -501,6 +502,13 @@ impl Dials {
     pub(super) fn on_sequencer_answered(&mut self, now: Instant) {
         self.search_at = None;
         self.recheck_at = Some(now.after(limit::ROSTER_RECHECK));
+    }
+
+    pub(super) fn assert_invariants(&self, cx: &Context<'_>) {
+        assert!(
+            !self.by_peer.contains_key(&cx.me),
+            "a node does not dial itself"
+        );
     }
 }
 

@@ -2,6 +2,8 @@
 //!
 //! The old one has confirmed entries, and the new one's cuts must keep them. So the old one *resigns*: it takes no
 //! more entries and requests. The new one then drains it, and only then signs the term.
+//!
+//! It owns the takeover or the resignation. A node is in at most one of them, and each has a deadline.
 
 use osier_core::{Instant, NodeId};
 use osier_roster::{Exchange, Handover, Refusal, Submission, Term};
@@ -168,6 +170,13 @@ impl Handovers {
 
     pub(super) const fn has_resigned(&self) -> bool {
         self.resignation.is_some()
+    }
+
+    pub(super) fn assert_invariants(&self) {
+        assert!(
+            self.takeover.is_none() || self.resignation.is_none(),
+            "a node is on one side of a handover"
+        );
     }
 }
 

@@ -1,4 +1,6 @@
 //! What waits to be applied to the roster, and what follows once it is durable (`CLO-12`).
+//!
+//! It owns the queue of messages, submissions and chores, which waits only while a step is running.
 
 use std::{
     collections::{BTreeSet, VecDeque},

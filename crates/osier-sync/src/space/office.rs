@@ -1,6 +1,6 @@
 //! How the sequencer answers a request or a term (`ROS-20`, `CLO-10`).
 //!
-//! It has no state of its own.
+//! It has no state of its own. It signs only records that the roster accepts.
 
 use std::borrow::Cow;
 

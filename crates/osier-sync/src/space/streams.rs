@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use osier_core::{Instant, LinkKey, NodeId, RecordHash};
 use osier_roster::{Exchange, Handover, Log, Position, Recipient, Record, Refusal, Submission};
 
-use crate::{context::Context, input::SessionKey, limit, output::Output};
+use crate::{context::Context, input::SessionKey, limit, output::Output, routes::Side};
 
 #[derive(Debug, Default)]
 pub(crate) struct Streams {
@@ -333,6 +333,12 @@ impl Streams {
         if self.open.contains_key(&key) {
             let message = Box::new(message);
             cx.push(Output::Exchange { key, message });
+        }
+    }
+
+    pub(super) fn assert_invariants(&self, cx: &Context<'_>) {
+        for key in self.open.keys() {
+            assert!(cx.is_routed(*key, Side::Roster), "a stream can end");
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Who is trusted, who may write, and who may receive a topic.
 //!
 //! It owns the trust list, and either the owner's control records or the roster of a closed space. In a closed topic, every
-//! trusted node is one that the roster admits, and a node without a roster admits nobody.
+//! trusted node is one that the roster admits, unless that admits nobody, as on a node without a roster.
 
 mod doubt;
 pub(super) mod intake;
@@ -336,6 +336,15 @@ impl Authority {
             | Request::Subscription(..)
             | Request::Refresh(_)
             | Request::Delivery(_) => self.admits(to),
+        }
+    }
+
+    pub(super) fn assert_invariants(&self) {
+        for (_, node) in self.trust.entries() {
+            assert!(
+                self.admits(node) || self.is_barred(),
+                "a trusted node is admitted"
+            );
         }
     }
 }

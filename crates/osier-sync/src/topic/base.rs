@@ -232,4 +232,20 @@ impl Base {
         self.clock.forget_readings_before(now);
         self.peers.lose_contact();
     }
+
+    pub(super) fn assert_invariants(&self, cx: &Context<'_>) {
+        assert!(
+            self.denied.is_empty(),
+            "a denied request is answered within its event"
+        );
+        self.authority.assert_invariants();
+        self.commits.assert_invariants();
+        self.clock.assert_invariants();
+        self.live.assert_invariants();
+        self.subscriptions.assert_invariants(cx);
+        self.releases
+            .assert_invariants(|node| self.peers.get(node).is_some_and(Peer::is_connected));
+        self.peers.assert_invariants(&self.authority, cx);
+        self.mode.assert_invariants(cx);
+    }
 }

@@ -302,10 +302,7 @@ impl Buckets {
         } else if !base.authority.is_archive(writer) {
             return;
         }
-        let asked_upto = base.commits.held().missing_text.last.get();
-        history
-            .ledger_mut()
-            .set_text_asked(writer, TextSource::Bucket, asked_upto);
+        history.note_text_read(base, writer);
         let Some(heard) = self.bucket_mut(writer).checkpoint.take() else {
             return;
         };
@@ -520,6 +517,15 @@ impl Buckets {
         }
         bucket.fault.replace(fault).is_none()
     }
+
+    pub(super) fn assert_invariants(&self, cx: &Context<'_>) {
+        for bucket in self.by_writer.values() {
+            assert!(!bucket.urls.is_empty(), "a bucket has a URL");
+            if let Some(read) = &bucket.read {
+                assert!(cx.is_routed(read.key, Side::Bucket), "a read can end");
+            }
+        }
+    }
 }
 
 fn has_active_archive(base: &Base) -> bool {
@@ -566,8 +572,7 @@ pub(super) fn on_bucket_runs(
         }
     }
     if let Some(point) = point {
-        history.ledger_mut().read_from_bucket(point, rows);
-        history.on_ledger_news(base);
+        history.learn_runs_of_bucket(base, point, rows);
     }
 }
 

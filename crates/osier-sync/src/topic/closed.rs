@@ -1,6 +1,7 @@
 //! Brings a closed topic's store and streams in line with a new roster (`CLO-6`, `CLO-7`).
 //!
-//! It has no state of its own.
+//! It has no state of its own. Once it has followed a roster, every stream that could carry entries to a node without access is
+//! cancelled.
 
 use std::sync::Arc;
 
@@ -22,13 +23,16 @@ use crate::{
         },
         base::Base,
         collector::Collector,
-        commits::Origin,
+        commits::{Declaration, Origin},
         completion::Completion,
+        following,
         history::History,
-        light::delivery,
+        light::{delivery, refresh},
         peers::evidence::Invalidation,
         sessions,
         sessions::result::SessionResult,
+        timelines::Timelines,
+        trust, writer,
     },
 };
 
@@ -48,8 +52,125 @@ pub(crate) enum Directive {
     Resync,
 }
 
+/// Does nothing in an open topic.
+pub(super) fn start(
+    base: &mut Base,
+    completion: &mut Completion,
+    collector: &mut Collector,
+    cx: &mut Context<'_>,
+) {
+    let Some(closed) = base.authority.roster() else {
+        return;
+    };
+    closed.guard_gossip(cx);
+    base.peers.locate_archives(&base.authority, cx);
+    trust::confine_to_roster(base, completion, cx);
+    apply_roster(base, &mut completion.history, collector, cx);
+}
+
+pub(super) fn on_directive(
+    base: &mut Base,
+    completion: &mut Completion,
+    timelines: &mut Timelines,
+    collector: &mut Collector,
+    directive: Directive,
+    cx: &mut Context<'_>,
+) {
+    match directive {
+        Directive::Follow(log) => {
+            let swarm = base.swarm();
+            if base.authority.upgraded_log().is_none() && log.roster().is_upgraded() {
+                end_subscribers(base, cx);
+            }
+            follow_roster(base, completion, timelines, collector, &log, cx);
+            if base.swarm() != swarm && base.is_in_swarm() {
+                base.enter_swarm(cx);
+            }
+        }
+        Directive::Published => {
+            if let Some(closed) = base.authority.roster_mut() {
+                closed.note_published();
+            }
+        }
+        Directive::Freeze(new) => freeze(base, completion, new, cx),
+        Directive::Found => completion.history.found(base, cx),
+        Directive::Declare(_)
+            if completion.history.vouches_for_itself(base) && completion.is_complete() => {}
+        Directive::Declare(time) => completion.declare(base, None, Declaration::Complete, time, cx),
+        Directive::Resync => completion.fall_behind(base, BehindCause::Gap, cx),
+    }
+}
+
+fn follow_roster(
+    base: &mut Base,
+    completion: &mut Completion,
+    timelines: &mut Timelines,
+    collector: &mut Collector,
+    log: &Arc<Log>,
+    cx: &mut Context<'_>,
+) {
+    let Some(closed) = base.authority.roster_mut() else {
+        return;
+    };
+    let change = closed.follow(log, cx);
+    if base.authority.is_barred() && !change.was_barred {
+        completion.history.lose_sight_of_archives();
+    }
+    if change.is_decided || change.was_barred {
+        base.facts_changed.set();
+        base.peers.locate_archives(&base.authority, cx);
+        timelines.retry_refused(cx.now);
+    }
+    trust::confine_to_roster(base, completion, cx);
+    if change.has_new_archives {
+        trust::follow_roster(base, completion, cx);
+    }
+    if let Some(before) = change.before.filter(|_| change.is_decided) {
+        expel(base, cx);
+        if before.roster().last_exclusion() != log.roster().last_exclusion() {
+            renew_requests(base, completion, cx);
+        }
+        drop_doubted_answers(base, completion, timelines, &before, log, cx);
+    }
+    ask_admitted_again(base, cx);
+    if change.has_own_access_changed {
+        completion.history.on_own_access_changed(base, cx);
+    }
+    apply_roster(base, &mut completion.history, collector, cx);
+    refetch_turned_away(base, completion, cx);
+}
+
+/// What an archive has sent under the earlier roster may include entries that the new one cuts.
+fn drop_doubted_answers(
+    base: &mut Base,
+    completion: &mut Completion,
+    timelines: &mut Timelines,
+    before: &Log,
+    log: &Log,
+    cx: &mut Context<'_>,
+) {
+    let Some(closed) = base.authority.roster_mut() else {
+        return;
+    };
+    for node in closed.narrow(before, log, cx.now) {
+        timelines.forget(node, cx);
+        refresh::forget_matches(base);
+        following::end(base, completion, node, SessionResult::Redundant, cx);
+    }
+}
+
+fn freeze(base: &mut Base, completion: &mut Completion, freeze: Freeze, cx: &mut Context<'_>) {
+    let before_freeze = base.commits.batches_with_entries().next_back();
+    let Some(closed) = base.authority.roster_mut() else {
+        return;
+    };
+    closed.freeze(freeze, before_freeze);
+    refetch_turned_away(base, completion, cx);
+    writer::advance_writes(base, completion, cx);
+}
+
 /// A refusal because of the roster, by either side, says nothing once that has changed.
-pub(super) fn ask_admitted_again(base: &mut Base, cx: &Context<'_>) {
+fn ask_admitted_again(base: &mut Base, cx: &Context<'_>) {
     let refused = base
         .peers
         .matching(|node, peer| peer.is_refused_by_roster() && base.authority.admits(node));
@@ -61,7 +182,7 @@ pub(super) fn ask_admitted_again(base: &mut Base, cx: &Context<'_>) {
 }
 
 /// Cancels the sessions with nodes that have lost access. Each reports its own end.
-pub(super) fn expel(base: &Base, cx: &mut Context<'_>) {
+fn expel(base: &Base, cx: &mut Context<'_>) {
     let topic = base.id();
     let barred = cx.routes.sessions_where(|route| {
         let may_leak = !matches!(
@@ -78,7 +199,7 @@ pub(super) fn expel(base: &Base, cx: &mut Context<'_>) {
 
 /// A request that is still being dialled names a record before the exclusion. A provider that lacks the exclusion would
 /// grant it, get the entries written since, and pass them on.
-pub(super) fn renew_requests(base: &mut Base, completion: &mut Completion, cx: &mut Context<'_>) {
+fn renew_requests(base: &mut Base, completion: &mut Completion, cx: &mut Context<'_>) {
     delivery::cancel(base, cx);
     let asked = base.peers.matching(|node, peer| {
         base.authority.admits(node)
@@ -92,7 +213,7 @@ pub(super) fn renew_requests(base: &mut Base, completion: &mut Completion, cx: &
 }
 
 /// A subscriber that cannot read the upgrade would go on proving its windows. The others subscribe again.
-pub(super) fn end_subscribers(base: &Base, cx: &mut Context<'_>) {
+fn end_subscribers(base: &Base, cx: &mut Context<'_>) {
     for key in cx
         .routes
         .sessions_where(|route| route.topic == base.id() && route.side == Side::Publisher)
@@ -148,11 +269,7 @@ pub(super) fn on_roster_not_stored(base: &mut Base, cx: &mut Context<'_>) {
     cx.wake_at(TopicTimer::ApplyRoster, cx.now.after(DISK_SLOW));
 }
 
-pub(super) fn refetch_turned_away(
-    base: &mut Base,
-    completion: &mut Completion,
-    cx: &mut Context<'_>,
-) {
+fn refetch_turned_away(base: &mut Base, completion: &mut Completion, cx: &mut Context<'_>) {
     if base
         .authority
         .roster_mut()

@@ -1,6 +1,7 @@
 //! Takes offers. On a sequencer, it also tells the space what may call for an amendment (`CLO-15`, `CLO-16`).
 //!
 //! It owns the news that the space has yet to take, and the offers in which a former sequencer hands over.
+//! Only a sequencer has news.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -115,6 +116,12 @@ impl Collector {
     /// Has the space look at this topic again, if this node is its sequencer.
     pub(super) fn ask_for_review(&mut self) {
         self.news.needs_review |= self.office.is_some();
+    }
+
+    pub(super) fn assert_invariants(&self, cx: &Context<'_>) {
+        for key in &self.returning {
+            assert!(cx.is_routed(*key, Side::Collector), "a handover can end");
+        }
     }
 }
 

@@ -370,6 +370,21 @@ impl Commits {
             .values()
             .any(|batch| batch.is_of(session) && !batch.screening.turned_away.is_empty())
     }
+
+    pub(super) fn assert_invariants(&self) {
+        let count = |is_of_kind: fn(&Origin) -> bool| {
+            let batches = self.batches.values();
+            batches.filter(|batch| is_of_kind(&batch.origin)).count()
+        };
+        assert!(
+            count(|origin| matches!(origin, Origin::Own(..))) <= 1,
+            "own entries are committed in turn"
+        );
+        assert!(
+            count(|origin| matches!(origin, Origin::Roster)) <= 1,
+            "rosters are applied in turn"
+        );
+    }
 }
 
 /// The latest timestamp that a replay node does not treat as being in the future.

@@ -1,6 +1,6 @@
 //! Opens the sessions that compare histories again, when their timers fire (`GOS-8`, `GOS-210`).
 //!
-//! It has no state of its own.
+//! It has no state of its own. A comparison that only verifies a drained provider leaves its evidence in place meanwhile.
 
 use osier_core::{Instant, NodeId};
 use osier_status::BehindCause;

@@ -46,6 +46,15 @@ impl Releases {
     pub(super) fn retain(&mut self, is_connected: impl Fn(&NodeId) -> bool) {
         self.0.retain(|(node, _)| is_connected(node));
     }
+
+    pub(super) fn assert_invariants(&self, is_connected: impl Fn(&NodeId) -> bool) {
+        for (node, _) in &self.0 {
+            assert!(
+                is_connected(node),
+                "a provider's release is forgotten when it goes"
+            );
+        }
+    }
 }
 
 impl Release {

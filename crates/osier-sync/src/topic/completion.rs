@@ -280,7 +280,7 @@ impl Completion {
         }
         if was_whole && !base.commits.is_whole() {
             // The first floor ends "complete".
-            self.history.ledger_mut().forget_coverage();
+            self.history.forget_coverage();
             base.facts_changed.set();
         }
         let holes = base.commits.held().holes;
@@ -332,6 +332,19 @@ impl Completion {
 
     pub(super) const fn waiting_since(&self) -> Instant {
         self.waiting_since
+    }
+
+    pub(super) fn assert_invariants(&self, base: &Base, cx: &Context<'_>) {
+        self.history.assert_invariants(base);
+        self.buckets.assert_invariants(cx);
+        assert!(
+            self.holes_accepted <= base.commits.held().holes,
+            "no allowance is left for a new hole"
+        );
+        assert!(
+            !self.is_complete() || base.commits.is_whole() || base.is_stopping(),
+            "a store that has dropped entries is not complete"
+        );
     }
 }
 

@@ -1,6 +1,7 @@
 //! Computes the verdict after the facts have changed, and opens the sessions that it still needs.
 //!
-//! It has no state of its own.
+//! It has no state of its own. No other part reports a verdict, and a timer is set for the next moment at which time alone
+//! could change it.
 
 use osier_policy::{Failure, Verdict, next_to_ask, no_provider_at, verdict, wake_at};
 

@@ -1,6 +1,6 @@
 //! What the events of a subscription mean, apart from the entries that it brings (`TML-14`).
 //!
-//! It has no state of its own.
+//! It has no state of its own. A cache keeps no evidence of an archive whose subscription has ended.
 
 use osier_core::{NodeId, RefuseReason};
 use osier_session::ClientEnd;

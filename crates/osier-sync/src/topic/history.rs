@@ -4,6 +4,7 @@
 //! It owns the ledger and the completeness record. Neither may get ahead of the entries on disk (`STO-22`), so every commit
 //! is assembled here. A node that has pruned covers no checkpoint.
 
+mod archives;
 pub(super) mod checkpoint;
 mod commit;
 mod covering;
@@ -132,10 +133,6 @@ impl History {
 
     pub(super) const fn ledger(&self) -> &Ledger {
         &self.ledger
-    }
-
-    pub(super) const fn ledger_mut(&mut self) -> &mut Ledger {
-        &mut self.ledger
     }
 
     pub(super) const fn own_bucket(&self) -> &OwnBucket {
@@ -300,5 +297,13 @@ impl History {
         self.completeness = CompletenessRecord::new(true, cx.wall);
         self.save_notes(base, cx);
         base.facts_changed.set();
+    }
+
+    pub(super) fn assert_invariants(&self, base: &Base) {
+        assert_eq!(
+            self.ledger.point().position,
+            base.commits.held().last.get(),
+            "the ledger describes the durable log"
+        );
     }
 }

@@ -2,6 +2,8 @@
 //!
 //! A *refresh* takes the place of a session, and a subscription that of gossip. So the verdict, its deadlines and its events
 //! are those of any node. A provider's evidence counts for as long as the subscription that continues it.
+//!
+//! It has no state of its own: the cache and its outbox are in `mode`.
 
 pub(super) mod delivery;
 mod fallback;

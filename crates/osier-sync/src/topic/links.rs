@@ -1,6 +1,6 @@
 //! Reachability and redialling. A peer is reachable through gossip or a session connection.
 //!
-//! It has no state of its own.
+//! It has no state of its own. Every wanted peer that is out of reach has a dial planned, unless it has refused for good.
 
 pub(super) mod redial;
 
@@ -142,7 +142,7 @@ pub(super) fn update_link(
     let event = if peer.is_reached() {
         SyncEvent::ProviderUp { provider: node }
     } else {
-        history.ledger_mut().leave(node);
+        history.note_departure(node);
         SyncEvent::ProviderDown { provider: node }
     };
     base.emit(event, cx);

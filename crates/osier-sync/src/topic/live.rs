@@ -116,6 +116,14 @@ impl Live {
     pub(super) const fn holes_deferred(&self) -> Option<Instant> {
         self.holes_deferred
     }
+
+    pub(super) fn assert_invariants(&self) {
+        assert!(self.first_heard.len() <= limit::LIVE_AUTHORS_MAX);
+        assert!(
+            self.presence != Presence::Away || self.first_heard.is_empty(),
+            "nothing is heard while away"
+        );
+    }
 }
 
 #[cfg(test)]

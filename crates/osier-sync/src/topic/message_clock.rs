@@ -2,6 +2,7 @@
 //! (`TML-17`).
 //!
 //! It owns the readings of the archives' clocks, and the times of the newest messages.
+//! A message is dated after every message that was seen, except those far in the future.
 
 use std::collections::BTreeSet;
 
@@ -138,6 +139,10 @@ impl MessageClock {
     /// The monotonic clock may have stood still during a suspension.
     pub(super) fn forget_readings_before(&mut self, woke: Instant) {
         self.readings.retain(|(.., read_at)| *read_at >= woke);
+    }
+
+    pub(super) fn assert_invariants(&self) {
+        assert!(self.seen.len() <= MESSAGE_TIMES_MAX);
     }
 }
 

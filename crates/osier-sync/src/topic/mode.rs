@@ -16,6 +16,7 @@ use crate::{
     input::{CommandId, TopicSetup},
     limit,
     output::Reply,
+    routes::Side,
     topic::mode::{cache::Cache, outbox::Outbox, replica::Replica, split::Split, swarm::Swarm},
 };
 
@@ -187,5 +188,27 @@ impl TopicMode {
         self.replica_mut()?
             .split
             .take_if(|split| split.provider == provider)
+    }
+
+    pub(super) fn assert_invariants(&self, cx: &Context<'_>) {
+        match self {
+            Self::Replica(replica) => {
+                if let Some(split) = &replica.split {
+                    split.assert_invariants(cx);
+                }
+            }
+            Self::Cache(light) => {
+                if let Some(delivery) = light.outbox.delivery {
+                    assert!(
+                        cx.is_routed(delivery.key, Side::Delivery),
+                        "a delivery can end"
+                    );
+                }
+                assert!(
+                    light.readers.is_empty() || light.cache.starts_over,
+                    "a reader waits only for a refresh that is due"
+                );
+            }
+        }
     }
 }

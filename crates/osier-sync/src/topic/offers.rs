@@ -13,6 +13,7 @@ use crate::{
     input::{SessionEvent, SessionKey},
     limit::{OFFER_REPEAT_MAX, OFFER_RETRY, OFFER_RETRY_MAX},
     output::{Introduction, Request},
+    routes::Side,
     schedule::TopicTimer,
     topic::{
         authority::roster::{Disputes, RosterAuthority},
@@ -233,6 +234,12 @@ impl Offers {
                 attempts.note_failure(occasion, OFFER_REPEAT_MAX, cx.now);
             }
             _ => attempts.note_failure(occasion, OFFER_RETRY_MAX, cx.now),
+        }
+    }
+
+    pub(super) fn assert_invariants(&self, cx: &Context<'_>) {
+        if let Some((key, _)) = self.running {
+            assert!(cx.is_routed(key, Side::Offerer), "an offer can end");
         }
     }
 }

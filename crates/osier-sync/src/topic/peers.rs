@@ -26,9 +26,13 @@ use crate::{
     input::{SessionKey, TopicSetup},
     limit,
     limit::PEERS_PER_TOPIC_MAX,
+    routes::Side,
     topic::{
         authority::Authority,
-        peers::{peer::Peer, session::OutboundSession},
+        peers::{
+            peer::Peer,
+            session::{OutboundSession, SessionStage},
+        },
     },
 };
 
@@ -299,6 +303,28 @@ impl Peers {
         let is_first = self.unsaved.is_empty();
         self.unsaved.insert(node);
         is_first
+    }
+
+    pub(super) fn assert_invariants(&self, authority: &Authority, cx: &Context<'_>) {
+        for (_, node) in authority.trust().entries() {
+            assert!(
+                node == cx.me || self.contains(&node),
+                "a trusted node has a record"
+            );
+        }
+        for session in self.values().filter_map(Peer::session) {
+            let is_settling = matches!(session.stage, SessionStage::Settling(..));
+            assert!(
+                is_settling || cx.is_routed(session.key, Side::Client),
+                "a session can end"
+            );
+        }
+        for (key, _) in &self.served {
+            assert!(
+                cx.is_routed(*key, Side::Provider),
+                "a served session can end"
+            );
+        }
     }
 }
 

@@ -124,6 +124,13 @@ impl Reviews {
             self.plan(cx.now);
         }
     }
+
+    pub(super) fn assert_invariants(&self, base: &Base) {
+        assert!(
+            self.running.is_none() || base.ticket().owner() == base.me,
+            "only the owner reviews"
+        );
+    }
 }
 
 /// Whether this node's control records may be on several branches (`ENT-243`). A gap can hide the fork.

@@ -232,7 +232,7 @@ impl Inbound {
                 }
                 completion.history.cover_once_reported(base, heard);
             }
-            completion.history.ledger_mut().cover_hint(client, entries);
+            completion.history.cover_hint(client, entries);
         }
         base.peer_mut(client, cx.now).note_upload();
         completion.history.mark_met(base, client);
@@ -318,6 +318,20 @@ impl Inbound {
             } => self.cover_client(base, completion, key, cx),
             SessionEvent::ProviderEnded(end) => self.inbound_ended(base, completion, key, &end, cx),
             _ => {}
+        }
+    }
+
+    pub(super) fn assert_invariants(&self, base: &Base) {
+        for (key, session) in &self.sessions {
+            assert!(
+                base.peers.serves(*key),
+                "the parts below know of every served session"
+            );
+            let of_client = self
+                .sessions
+                .values()
+                .filter(|other| other.client == session.client);
+            assert!(of_client.count() <= 2, "a client has at most two sessions");
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Snapshots of a topic, for new watchers and `status`.
 //!
-//! It has no state of its own.
+//! It has no state of its own, and changes none.
 
 pub(super) mod next_step;
 

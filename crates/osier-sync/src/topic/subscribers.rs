@@ -2,6 +2,7 @@
 //! among them what gossip would (`LGT-10`).
 //!
 //! It owns one record for each subscriber, and the last signed end, which all of them share.
+//! Every subscriber has been told an end.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -14,6 +15,7 @@ use crate::{
     input::SessionKey,
     limit,
     output::Output,
+    routes::Side,
     schedule::TopicTimer,
     topic::{
         base::Base,
@@ -337,6 +339,20 @@ impl Subscribers {
         if !members.is_empty() {
             cx.notify(key, Notice::Members(members));
         }
+    }
+
+    pub(super) fn assert_invariants(&self, cx: &Context<'_>) {
+        for key in self.all.keys() {
+            assert!(
+                cx.is_routed(*key, Side::Publisher),
+                "a subscriber can leave"
+            );
+        }
+        assert!(
+            self.all.is_empty() || self.told.is_some(),
+            "a subscriber has been told an end"
+        );
+        assert!(self.refreshed.len() <= limit::REFRESHES_SERVED_MAX);
     }
 }
 

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use osier_core::{Instant, NodeId, StateHash};
 use osier_session::{Interest, LogPrefix, Notice};
 
-use crate::{context::Context, input::SessionKey, limit};
+use crate::{context::Context, input::SessionKey, limit, routes::Side};
 
 #[derive(Debug, Default)]
 pub(crate) struct Subscriptions {
@@ -183,6 +183,15 @@ impl Subscriptions {
 
     pub(super) fn take_ended(&mut self) -> Vec<Unsubscribed> {
         std::mem::take(&mut self.ended)
+    }
+
+    pub(super) fn assert_invariants(&self, cx: &Context<'_>) {
+        for subscription in self.by_archive.values() {
+            assert!(
+                cx.is_routed(subscription.key, Side::Subscriber),
+                "a subscription can end"
+            );
+        }
     }
 }
 

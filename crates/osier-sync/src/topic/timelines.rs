@@ -19,6 +19,7 @@ use crate::{
     context::Context,
     limit::LAGGING_ARCHIVE_WAIT,
     output::Output,
+    routes::Side,
     schedule::TopicTimer,
     timeline::{
         RevokedWriters, Scope, TimelineId, TimelineState, TimelineVerdict, ValuesDue, Wanted,
@@ -330,6 +331,26 @@ impl Timelines {
 
     pub(super) const fn note_revocation(&mut self, now: Instant) {
         self.revoked_at = Some(now);
+    }
+
+    pub(super) fn assert_invariants(&self, base: &Base, cx: &Context<'_>) {
+        assert!(
+            base.screens() == self.screens(),
+            "the parts below know what is shown"
+        );
+        for timeline in self.open.values() {
+            assert!(
+                timeline.reported.is_some(),
+                "an open timeline has a verdict"
+            );
+            let inquiries = timeline.inquiries.values();
+            for request in inquiries.filter_map(|inquiry| inquiry.request.as_ref()) {
+                assert!(
+                    cx.is_routed(request.key, Side::ExcerptClient),
+                    "a request can end"
+                );
+            }
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! Whether a write is refused, held or committed, and how ephemeral items are sent (`GOS-10`).
 //!
-//! It has no state of its own.
+//! It has no state of its own. A write is answered once: when it is durable, or when it is refused.
 
 use bytes::Bytes;
 use osier_core::{Coverage, Entry, EntryHash, Kind, Retraction, Role, Timestamp, Verified};

@@ -91,8 +91,7 @@ impl Completion {
         if signer == cx.me {
             self.on_own_checkpoint(base, &heard, cx);
         } else {
-            self.history.ledger_mut().learn(&heard);
-            self.history.confirm_by_tips(base, &heard);
+            self.history.learn(base, &heard);
             notice_new_currency(base, &heard);
             self.ask_for_text_again(base, signer, cx);
         }
@@ -118,7 +117,7 @@ impl Completion {
         peer.present(heard, is_fresh, cx.now);
         if !base.authority.is_archive(heard.node) {
             if is_fresh && is_reached {
-                self.history.ledger_mut().meet_untrusted(heard);
+                self.history.meet_untrusted(heard);
             }
             return;
         }
@@ -130,15 +129,8 @@ impl Completion {
         if is_fresh {
             base.clock
                 .read(heard.node, heard.checkpoint.time, opened, cx.now);
-            self.history.ledger_mut().meet(heard);
-        } else {
-            self.history.ledger_mut().learn(heard);
         }
-        // The connection can close before the session's events are through.
-        if !is_reached && !base.is_stopping() {
-            self.history.ledger_mut().leave(heard.node);
-        }
-        self.history.on_ledger_news(base);
+        self.history.meet(base, heard, is_fresh);
     }
 
     /// Brings the ledger in line with the trust list.
@@ -156,15 +148,8 @@ impl Completion {
             self.on_checkpoint(base, signed, cx);
         }
         for node in new_archives {
-            let Some(presented) = base.peer_mut(*node, cx.now).presented().cloned() else {
-                continue;
-            };
-            // A node that is gone was no archive while it was here, so nobody waits for it.
-            if presented.is_in_reach {
-                self.history.ledger_mut().meet(&presented.heard);
-                if presented.is_covered {
-                    self.history.cover(base, &presented.heard);
-                }
+            if let Some(presented) = base.peer_mut(*node, cx.now).presented().cloned() {
+                self.history.meet_new_archive(base, &presented);
             }
         }
         self.history.on_ledger_news(base);

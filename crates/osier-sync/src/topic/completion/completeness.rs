@@ -115,20 +115,7 @@ impl Completion {
         cx: &mut Context<'_>,
     ) {
         self.history.note_summary(base, node, &theirs, cx.now);
-        if base.authority.is_archive(node) && theirs.state != base.commits.held().summary.state {
-            self.history.ledger_mut().await_checkpoint(
-                node,
-                theirs.set.count(),
-                theirs.state,
-                opened,
-            );
-        }
-        if !base.commits.is_whole() && base.authority.is_archive(node) {
-            // A timeline must not be proven between the handshake and its checkpoint (`CMP-223`).
-            self.history
-                .ledger_mut()
-                .hint(node, theirs.set.count(), Some(theirs.state));
-        }
+        self.history.await_checkpoint(base, node, &theirs, opened);
         self.history.confirm_by_summary(base, node, &theirs);
         let has_more = theirs.set.count() > base.commits.entries();
         let peer = base.peer_mut(node, cx.now);

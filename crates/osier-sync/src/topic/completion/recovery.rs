@@ -5,7 +5,7 @@
 //! also ends it by reading its bucket, meeting its members and accounting for the other archives.
 
 use osier_core::{Currency, NodeId, Timestamp};
-use osier_policy::{Account, Heard, Proof, Recovery, confirming_archive, no_provider_at};
+use osier_policy::{Account, Heard, Proof, confirming_archive, no_provider_at};
 use osier_session::MissingText;
 use osier_status::BehindCause;
 
@@ -17,10 +17,7 @@ use crate::{
 impl Completion {
     /// Entries may be lost, so every earlier comparison is void.
     pub(crate) fn on_loss(&mut self, base: &mut Base, cx: &mut Context<'_>) {
-        self.history.set_has_everything(false);
-        self.history
-            .ledger_mut()
-            .lose_entries(cx.random_u64(), cx.random_u64());
+        self.history.lose_entries(cx);
         self.renew_store(base, cx);
         self.history.on_new_run(base, cx);
     }
@@ -33,7 +30,7 @@ impl Completion {
         cx: &mut Context<'_>,
     ) {
         base.commits.note_missing_text(missing);
-        self.history.ledger_mut().forget_text_asked();
+        self.history.forget_text_asked();
         self.fetch_again(base, cx);
     }
 
@@ -68,10 +65,7 @@ impl Completion {
         {
             self.waiting_since = cx.now;
         }
-        self.history.ledger_mut().set_recovery(Recovery {
-            unmet: unmet.into_iter().collect(),
-            allows_writes: false,
-        });
+        self.history.begin_recovery(unmet);
         self.buckets.update(base, &self.history, cx);
         self.fetch_again(base, cx);
     }
@@ -89,18 +83,15 @@ impl Completion {
         // renewal can be the old store's last, which this node must list as having left.
         if checkpoint.run == self.history.ledger().run().run {
             if !is_this_store && base.answers_as_archive() {
-                self.history.ledger_mut().learn_own(heard);
+                self.history.learn_own(heard, false);
             }
             return;
         }
         self.history.watch_for_duplicate(checkpoint, cx);
         if is_this_store {
             if self.history.ledger().holds(heard) {
-                // Nothing was lost. Later checkpoints must still supersede this one.
-                return self
-                    .history
-                    .ledger_mut()
-                    .skip_sequence(checkpoint.version.sequence);
+                // Nothing was lost.
+                return self.history.supersede(checkpoint);
             }
             // The copy may date from before the store was first complete, and no other archive can confirm it again.
             // The ledger accounts for the difference, as after any rollback (`CMP-222`).
@@ -117,10 +108,7 @@ impl Completion {
         }
         // The ledger then counts what the earlier store announced as missing until it is held.
         if base.answers_as_archive() {
-            self.history.ledger_mut().learn_own(heard);
-            if is_this_store {
-                self.history.ledger_mut().leave_own(checkpoint.store);
-            }
+            self.history.learn_own(heard, is_this_store);
             self.history.recall_declaration(base, cx);
         }
     }
@@ -182,7 +170,7 @@ impl Completion {
         let has_whole_history = proof.is_some_and(|proof| proof.coverage().is_complete());
         if self.history.is_recovering() && (confirming.is_some() || self.has_recovered_alone(base))
         {
-            self.history.ledger_mut().end_recovery();
+            self.history.end_recovery();
         }
         // The entries are durable by the time that a session yields evidence, so this note cannot
         // reach the disk before them (`STO-22`).
@@ -219,11 +207,10 @@ impl Completion {
     /// dead, and only new sessions can tell.
     pub(crate) fn on_wake(&mut self, base: &mut Base, cx: &mut Context<'_>) {
         base.wake(cx.now);
-        self.history.ledger_mut().sleep();
+        self.history.lose_sight_of_archives();
         base.subscriptions.end_all(cx);
         // The machine may have been restored with its memory, and must not repeat a run (`CMP-208`).
-        self.history.ledger_mut().begin_run(cx.random_u64());
-        self.history.on_new_run(base, cx);
+        self.history.begin_run(base, cx);
 
         // A jump of the wall clock looks the same, and must not put off a report that is due.
         if no_provider_at(self.waiting_since) <= cx.now {

@@ -185,9 +185,7 @@ impl Completion {
             && let SessionEvent::ClientEnded(ClientEnd::Runs(rows)) = event
             && base.authority.is_archive(archive)
         {
-            self.history
-                .ledger_mut()
-                .answered(&request.query, heard, rows);
+            self.history.learn_runs(&request.query, heard, rows);
         }
         self.history.on_ledger_news(base);
     }

@@ -58,7 +58,7 @@ impl Completion {
         cx: &mut Context<'_>,
     ) {
         base.commits.advance(&mut report, pending);
-        self.history.ledger_mut().advance(report.last.get());
+        self.history.follow_log(base);
         self.set_store_state(base, report.summary, report.holes);
 
         let has_removed = !report.removed.is_empty();

@@ -45,7 +45,6 @@ impl Run {
             base_sequence,
             earlier_sequence: base_sequence,
             started,
-
             was_replaced: false,
             has_renewed_replaced_store: false,
             untrusted: VecDeque::new(),
@@ -128,6 +127,16 @@ impl History {
             state_declaration(&mut checkpoint, declared);
         }
         checkpoint
+    }
+
+    /// Numbers the next checkpoints after one of this store that the disk has no record of.
+    pub(crate) fn supersede(&mut self, checkpoint: &Checkpoint) {
+        self.ledger.skip_sequence(checkpoint.version.sequence);
+    }
+
+    pub(crate) fn begin_run(&mut self, base: &mut Base, cx: &mut Context<'_>) {
+        self.ledger.begin_run(cx.random_u64());
+        self.on_new_run(base, cx);
     }
 
     /// Called when the ledger has begun another run without a restart.

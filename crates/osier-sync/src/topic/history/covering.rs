@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use osier_core::{Instant, NodeId, StateHash};
 use osier_policy::{Account, Heard};
-use osier_session::Summary;
+use osier_session::{LogEnd, Summary};
 
 use crate::topic::{base::Base, history::History, peers::claim::agree};
 
@@ -74,6 +74,27 @@ impl History {
             self.ledger.cover(heard);
             self.on_ledger_news(base);
         }
+    }
+
+    /// Records that this node holds the first `entries` that a node has announced without a checkpoint.
+    pub(crate) fn cover_hint(&mut self, node: NodeId, entries: u64) {
+        self.ledger.cover_hint(node, entries);
+    }
+
+    /// Records that a cache holds an archive's whole log.
+    pub(crate) fn cover_log(&mut self, archive: NodeId, end: &LogEnd) {
+        self.ledger.cover_point(end.point);
+        self.ledger.cover_hint(archive, end.summary.set.count());
+    }
+
+    /// Called when the store has dropped its first entries.
+    pub(crate) fn forget_coverage(&mut self) {
+        self.ledger.forget_coverage();
+    }
+
+    /// Called when a commit has extended the log.
+    pub(crate) fn follow_log(&mut self, base: &Base) {
+        self.ledger.advance(base.commits.held().last.get());
     }
 
     /// Remembers a summary that an archive has shown without a checkpoint.

@@ -1,7 +1,7 @@
 //! When the ledger goes to disk.
 
 use osier_core::Instant;
-use osier_policy::Change;
+use osier_policy::{Change, LedgerWrite};
 
 use crate::{
     context::Context,
@@ -71,6 +71,10 @@ impl History {
         } else {
             self.save_notes(base, cx);
         }
+    }
+
+    pub(crate) fn on_ledger_saved(&mut self, write: &LedgerWrite) {
+        self.ledger.mark_stored(write);
     }
 
     pub(crate) fn ledger_not_saved(&mut self, cx: &mut Context<'_>) {

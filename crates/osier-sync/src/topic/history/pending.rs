@@ -258,6 +258,11 @@ impl History {
         }
     }
 
+    /// An archive has rejected an own entry, which is therefore pending again.
+    pub(crate) fn unconfirm(&mut self, seq: Seq) {
+        self.ledger.forget_archived(seq..=seq);
+    }
+
     pub(crate) fn confirm(&mut self, base: &Base, mut range: RangeInclusive<Seq>) {
         // An archive that has yet to hear of a revocation takes entries that it will then remove.
         if base.authority.grant_of(base.me) == Some(false) {

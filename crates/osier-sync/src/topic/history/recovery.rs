@@ -1,7 +1,7 @@
 //! Whom a recovery waits for, and the signs that this store was copied or replaced (`STO-212`).
 
 use osier_core::{Checkpoint, Instant, NodeId, Role, StoreId, Timestamp};
-use osier_policy::Account;
+use osier_policy::{Account, Heard, Recovery};
 
 use crate::{
     context::Context,
@@ -11,6 +11,31 @@ use crate::{
 };
 
 impl History {
+    /// The log may lack entries, so nothing that the ledger has covered is known to be here.
+    pub(crate) fn lose_entries(&mut self, cx: &mut Context<'_>) {
+        self.completeness.has_everything = false;
+        self.ledger.lose_entries(cx.random_u64(), cx.random_u64());
+    }
+
+    pub(crate) fn begin_recovery(&mut self, unmet: Vec<NodeId>) {
+        self.ledger.set_recovery(Recovery {
+            unmet: unmet.into_iter().collect(),
+            allows_writes: false,
+        });
+    }
+
+    pub(crate) fn end_recovery(&mut self) {
+        self.ledger.end_recovery();
+    }
+
+    /// Takes in a checkpoint of an earlier store of this node. One that was rolled back is known to have left.
+    pub(crate) fn learn_own(&mut self, heard: &Heard, was_rolled_back: bool) {
+        self.ledger.learn_own(heard);
+        if was_rolled_back {
+            self.ledger.leave_own(heard.checkpoint.store);
+        }
+    }
+
     /// Records that a member has sent all that it holds.
     pub(crate) fn mark_met(&mut self, base: &mut Base, member: NodeId) {
         if let Some(mut recovery) = self.ledger.recovery().cloned() {

@@ -2,7 +2,7 @@
 
 use osier_core::NodeId;
 use osier_policy::TextSource;
-use osier_session::{Evidence, Lsn, TextRequest};
+use osier_session::{Evidence, Lsn, TextRequest, limit::WANT_HASHES_MAX};
 
 use crate::topic::{base::Base, history::History};
 
@@ -47,5 +47,22 @@ impl History {
         base.mode.compares()
             && base.authority.is_archive(node)
             && self.text_request(base, node).after < base.commits.held().missing_text.last
+    }
+
+    /// Records that a bucket's whole snapshot was read, with all of its text (`POL-224`).
+    pub(crate) fn note_text_read(&mut self, base: &Base, writer: NodeId) {
+        let upto = base.commits.held().missing_text.last.get();
+        self.ledger.set_text_asked(writer, TextSource::Bucket, upto);
+    }
+
+    pub(crate) fn forget_text_asked(&mut self) {
+        self.ledger.forget_text_asked();
+    }
+
+    /// Tells the ledger whether more text is missing than one session can ask for.
+    pub(crate) fn follow_missing_text(&mut self, base: &Base) {
+        let missing = base.commits.held().missing_text.items;
+        self.ledger
+            .set_lacks_much_text(missing > WANT_HASHES_MAX as u64);
     }
 }

@@ -129,7 +129,7 @@ pub(crate) fn on_archived(base: &mut Base, history: &mut History, node: NodeId, 
 pub(super) fn on_own_rejected(base: &Base, history: &mut History, node: NodeId, positions: &[Seq]) {
     if base.confirms_entries(node) {
         for seq in positions {
-            history.ledger_mut().forget_archived(*seq..=*seq);
+            history.unconfirm(*seq);
         }
     }
 }

@@ -221,10 +221,7 @@ pub(crate) fn on_appended_stored(
     };
     if base.commits.is_whole() && proof.coverage().is_complete() && base.authority.is_archive(node)
     {
-        history.ledger_mut().cover_point(end.point);
-        history
-            .ledger_mut()
-            .cover_hint(node, end.summary.set.count());
+        history.cover_log(node, end);
     }
     if let Some(light) = base.mode.light_mut() {
         light.cache.note_match(node, end.summary.set);

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use osier_core::{Instant, NodeId};
 use osier_session::Span;
 
-use crate::{context::Context, input::SessionKey, limit};
+use crate::{context::Context, input::SessionKey, limit, routes::Side};
 
 /// Lasts as long as the main session.
 #[derive(Debug)]
@@ -168,5 +168,12 @@ impl Split {
 
     pub(crate) const fn total(&self) -> u64 {
         self.total
+    }
+
+    pub(super) fn assert_invariants(&self, cx: &Context<'_>) {
+        for (helper, slice) in &self.slices {
+            assert!(self.asked.contains(helper), "a helper gets one chance");
+            assert!(cx.is_routed(slice.key, Side::Slice), "a slice can end");
+        }
     }
 }

@@ -293,7 +293,7 @@ fn conclude(
     // Its connection can stay open for other topics (`POL-205`).
     if peer.has_left_topic() {
         peer.lose_contact();
-        completion.history.ledger_mut().leave(node);
+        completion.history.note_departure(node);
     }
     degraded
 }
@@ -426,12 +426,9 @@ fn cover_provider(
         .get(&node)
         .is_some_and(|peer| peer.comparison.announced() <= session.opened());
     if is_quiet && proof.completeness != Completeness::Partial {
-        completion.history.ledger_mut().cover_hint(node, u64::MAX);
+        completion.history.cover_hint(node, u64::MAX);
     }
-    completion
-        .history
-        .ledger_mut()
-        .cover_hint(node, evidence.entries());
+    completion.history.cover_hint(node, evidence.entries());
     completion.history.mark_met(base, node);
     heard
 }
