@@ -241,9 +241,8 @@ impl Completion {
                 .valid_marker(base, &self.history, synced.provider)
                 .is_some();
         }
-        if base.authority.is_superseded()
-            || synced.coverage.is_complete() && self.lacks_announced(base, cx)
-        {
+        let is_incomplete = || !base.commits.is_whole() || self.lacks_announced(base, cx);
+        if base.authority.is_superseded() || synced.coverage.is_complete() && is_incomplete() {
             return false;
         }
         let Some(session) = synced.session else {
