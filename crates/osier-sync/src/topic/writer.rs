@@ -229,7 +229,7 @@ pub(super) fn send_ephemeral(
 
 #[cfg(test)]
 mod tests {
-    use osier_core::Writing;
+    use osier_core::{Seq, Writing};
 
     use super::*;
     use crate::{
@@ -255,5 +255,22 @@ mod tests {
                 outputs => panic!("{outputs:?}"),
             }
         }
+    }
+
+    /// `CMP-219`: a refresh confirms the positions that a rolled-back cache lacks.
+    #[test]
+    fn a_write_is_pending_although_its_position_was_confirmed() {
+        let mut fixture = Fixture::new(MEMBER, Writing::Open);
+        let (mut base, mut completion) = fixture.parts();
+        completion.history.confirm(&base, Seq::FIRST..=Seq::FIRST);
+        assert!(completion.history.archived(&base).contains(Seq::FIRST));
+        let write = Write {
+            command: CommandId(1),
+            kind: Kind::APPLICATION,
+            entries: vec![vec!["hello".into()]],
+            key: None,
+        };
+        publish(&mut base, &mut completion, write, &mut fixture.cx());
+        assert!(!completion.history.archived(&base).contains(Seq::FIRST));
     }
 }

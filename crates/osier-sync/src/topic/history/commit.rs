@@ -112,8 +112,9 @@ impl History {
             |note: &Note| matches!(note, Note::Peer(peer) if base.authority.is_archive(peer.node));
         let names_archive = self.completeness.has_everything && notes.iter().any(is_archive);
         let begins_run = (!entries.is_empty() || names_archive) && !self.ledger.is_run_stored();
+        let reuses_position = matches!(origin, Origin::Own(..)) && self.make_pending(&entries);
         let mut ledger = None;
-        if begins_run || matches!(origin, Origin::Ledger) {
+        if begins_run || reuses_position || matches!(origin, Origin::Ledger) {
             let (ledger_notes, write) = self.ledger.to_notes();
             notes.extend(ledger_notes);
             ledger = Some(write);

@@ -8,7 +8,7 @@ use std::{
     ops::RangeInclusive,
 };
 
-use osier_core::{Currency, Duration, EntryHash, Instant, NodeId, Role, Seq};
+use osier_core::{Currency, Duration, Entry, EntryHash, Instant, NodeId, Role, Seq, Verified};
 use osier_policy::{Archived, Heard, Outcome};
 use osier_session::{Appended, Evidence, Lsn, Summary};
 
@@ -258,7 +258,18 @@ impl History {
         }
     }
 
-    /// An archive has rejected an own entry, which is therefore pending again.
+    /// No archive has a new entry. But after a rollback, one may have confirmed another entry at its position. Returns
+    /// whether that was so.
+    pub(super) fn make_pending(&mut self, written: &[Verified<Entry>]) -> bool {
+        let mut was_confirmed = false;
+        for seq in written.iter().map(|entry| entry.header().seq()) {
+            was_confirmed |= self.ledger.archived().contains(seq);
+            self.unconfirm(seq);
+        }
+        was_confirmed
+    }
+
+    /// Makes an own entry pending again.
     pub(crate) fn unconfirm(&mut self, seq: Seq) {
         self.ledger.forget_archived(seq..=seq);
     }
