@@ -4,7 +4,7 @@ use osier_core::{Control, Kind, Role, testing::Chain};
 use osier_sim::{MS, NodeSpec, SEC, World};
 use osier_status::TopicPhase;
 
-use super::support::{entries, no_violation, phase, sessions_begun, tuned, world};
+use super::support::{entries, joined_through, no_violation, phase, sessions_begun, tuned, world};
 
 const KEPT: u64 = 100;
 const REPLAY: usize = 1;
@@ -235,4 +235,23 @@ fn moderation_records_outlast_the_floor_and_reach_a_newcomer() {
     write(&mut world, 0, 500);
     catch_up(&mut world);
     assert!(world.has_text(REPLAY, world.topic(0), &hash));
+}
+
+/// `POL-209`: entries of one moment are pruned together, which leaves only the last one, below the floor.
+#[test]
+fn a_member_stays_synced_by_a_replay_node_that_has_nothing_above_its_floor() {
+    const MEMBER: usize = 2;
+    let member = NodeSpec::peer().trusting(REPLAY, 10, Role::Replay);
+    let specs = vec![NodeSpec::archive(), NodeSpec::replay(5), member];
+    let mut world = joined_through(&[0, REPLAY], specs);
+    world.start(0);
+    world.publish(0, 0, 50);
+    world.start(REPLAY);
+    world.run_for(70 * SEC);
+    assert_eq!(entries(&world, REPLAY), 1);
+    world.stop(0);
+    world.start(MEMBER);
+    world.run_for(60 * SEC);
+    no_violation(&world);
+    assert_eq!(phase(&world, MEMBER), Some(TopicPhase::Synced));
 }

@@ -148,7 +148,9 @@ impl Completion {
             self.holes_accepted = shared.min(holes);
         }
         if holes <= self.holes_accepted {
-            self.contiguous = contiguous_upto(base.commits.newest());
+            // A provider keeps each author's last entry, even below its floor. Nothing lies between the two that it could send.
+            let newest = base.commits.newest();
+            self.contiguous = contiguous_upto(newest.and(newest.max(synced.coverage.floor())));
         }
     }
 
