@@ -6,7 +6,7 @@ use osier_status::TopicPhase;
 
 use super::{
     provider::slow,
-    support::{entries, made, no_violation, phase, synced, vouchers},
+    support::{entries, made, no_violation, phase, synced, vouchers, world},
 };
 
 const ENTRIES: u64 = 60;
@@ -99,4 +99,24 @@ fn trust_list_edited_during_session() {
     let mut world = half_way(false, true);
     world.trust(2, 0, 1, None);
     counts_no_more(world);
+}
+
+/// `POL-207`.
+#[test]
+fn an_archive_that_only_the_voucher_trusts_is_not_away_after_its_return() {
+    let owner = NodeSpec::archive().trusting(1, 10, Role::Archive);
+    let mut world = world(vec![owner, NodeSpec::archive(), NodeSpec::peer()]);
+    world.start(0);
+    world.start(1);
+    world.run_for(10 * SEC);
+    world.stop(1);
+    world.run_for(10 * SEC);
+    world.start(2);
+    world.run_for(10 * SEC);
+    let away = |world: &World| world.state(2, 0).unwrap().synced.unwrap().away.len();
+    assert_eq!(away(&world), 1);
+    world.start(1);
+    world.run_for(30 * SEC);
+    no_violation(&world);
+    assert_eq!(away(&world), 0);
 }

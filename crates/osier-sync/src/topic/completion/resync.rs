@@ -14,15 +14,16 @@ use crate::{
     topic::{
         base::Base,
         completion::Completion,
-        peers::{claim::Claim, comparison::ResyncReason},
+        peers::{claim::Claim, comparison::ResyncReason, peer::Peer},
     },
 };
 
 /// Every reason, with its grace period.
-const REASONS: [(ResyncReason, Duration); 7] = [
+const REASONS: [(ResyncReason, Duration); 8] = [
     (ResyncReason::ClaimsMore, limit::BEHIND_SETTLE),
     (ResyncReason::Incomplete, limit::INCOMPLETE_RETRY),
     (ResyncReason::Changed, limit::INCOMPLETE_RETRY),
+    (ResyncReason::ArchiveReturned, limit::INCOMPLETE_RETRY),
     (ResyncReason::Replaced, limit::REPLACED_RETRY),
     (ResyncReason::Refresh, limit::INCOMPLETE_RETRY),
     (ResyncReason::Differs, limit::DIVERGENCE_AFTER),
@@ -110,6 +111,11 @@ impl Completion {
                 let is_unsettled = self.history.account(base, node) != Account::Settled;
                 is_unsettled.then(|| (known.next_retry(proof.began), proof.evidence.state()))
             }
+            ResyncReason::ArchiveReturned => {
+                let proof = peer.proof()?;
+                self.lists_returned_archive(base, node)
+                    .then(|| (known.next_retry(proof.began), proof.evidence.state()))
+            }
             ResyncReason::Replaced => known.has_replaced().then_some((Instant::START, ours)),
             ResyncReason::Refresh => {
                 if peer.proof().is_none()
@@ -143,6 +149,16 @@ impl Completion {
                 (peer.neighbor() || base.is_trusted_archive()).then_some((from, stale.state))
             }
         }
+    }
+
+    fn lists_returned_archive(&self, base: &Base, voucher: NodeId) -> bool {
+        let Some(synced) = self.synced().filter(|synced| synced.provider == voucher) else {
+            return false;
+        };
+        synced.away.iter().any(|away| {
+            let peer = base.peers.get(&away.node);
+            !base.authority.trusts(away.node) && peer.is_some_and(Peer::is_reached)
+        })
     }
 
     pub(crate) fn awaits_agreement(&self, base: &Base) -> bool {

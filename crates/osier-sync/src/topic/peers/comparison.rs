@@ -13,6 +13,8 @@ pub(crate) enum ResyncReason {
     Incomplete,
     /// It is an archive that has lost entries, or whose completeness has changed, since it drained.
     Changed,
+    /// It has listed an archive as away that is in reach now, and that this node does not trust and so cannot ask (`POL-207`).
+    ArchiveReturned,
     /// It has given this node's connection to another process with the same key.
     Replaced,
     /// Both are archives, and their checkpoints of each other are getting old (`CMP-44`).
