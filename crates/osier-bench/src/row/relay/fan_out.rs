@@ -16,7 +16,7 @@ use tokio::{
 
 use super::{
     history::History,
-    live::{Audience, LIVE, PACE, Pace, publish_to, subscribe},
+    live::{Audience, LIVE, PACE, Pace, publish_to, subscribe_to_author},
 };
 use crate::{
     baseline,
@@ -110,12 +110,17 @@ pub(crate) async fn tail_latency(
 
 /// `relay-idle`: the cost of idle subscribers.
 pub(crate) async fn idle(relay: &Relay, size: u64, column: &mut Column<'_>) -> Result<()> {
-    let before = relay.usage();
+    // The first connections get the memory that the relay has freed since its start, so only the second half counts.
+    let half = size / 2;
+    let mut before = None;
     let mut readers = JoinSet::new();
-    for client in subscribe(relay, Audience::of(size)).await? {
-        readers.spawn(client.answer_pings());
+    for n in 0..size {
+        if n == half {
+            before = relay.usage();
+        }
+        readers.spawn(subscribe_to_author(relay, n).await?.answer_pings());
     }
-    if let Some(usage) = relay.usage_each(before, size) {
+    if let Some(usage) = relay.usage_each(before, size - half) {
         column
             .add(
                 "memory per idle connection",

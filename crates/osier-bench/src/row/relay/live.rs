@@ -132,20 +132,28 @@ pub(super) async fn publish_to(
 }
 
 /// Connects clients that subscribe to live events only.
-pub(super) async fn subscribe(relay: &Relay, audience: Audience) -> Result<Vec<Client>> {
+async fn subscribe(relay: &Relay, audience: Audience) -> Result<Vec<Client>> {
     let mut clients = Vec::new();
-    for n in 0..audience.subscribers + audience.crowd {
-        let filter = if n < audience.subscribers {
-            format!("{{\"authors\":[\"{}\"],\"limit\":0}}", author(n).pubkey())
-        } else {
-            format!("{{\"kinds\":[{KIND}],\"limit\":0}}")
-        };
-        let mut client = relay.connect().await?;
-        client.send(format!("[\"REQ\",\"s\",{filter}]")).await?;
-        client.until("[\"EOSE\"").await?;
-        clients.push(client);
+    for n in 0..audience.subscribers {
+        clients.push(subscribe_to_author(relay, n).await?);
+    }
+    for _ in 0..audience.crowd {
+        clients.push(subscribe_to(relay, &format!("\"kinds\":[{KIND}]")).await?);
     }
     Ok(clients)
+}
+
+pub(super) async fn subscribe_to_author(relay: &Relay, n: u64) -> Result<Client> {
+    subscribe_to(relay, &format!("\"authors\":[\"{}\"]", author(n).pubkey())).await
+}
+
+async fn subscribe_to(relay: &Relay, condition: &str) -> Result<Client> {
+    let mut client = relay.connect().await?;
+    client
+        .send(format!("[\"REQ\",\"s\",{{{condition},\"limit\":0}}]"))
+        .await?;
+    client.until("[\"EOSE\"").await?;
+    Ok(client)
 }
 
 fn event(n: u64, author_of: u64, begun: Duration) -> Event {
