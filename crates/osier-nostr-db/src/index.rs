@@ -59,6 +59,12 @@ impl EventIndex {
         self.db.shared_view(&self.store).context("open")
     }
 
+    /// Whether the entries `after + 1..=upto` are known to hold Nostr events, and so nothing else. It never reads the disk,
+    /// and knows only the latest entries.
+    pub fn are_known_events(&self, topic: TopicId, after: Lsn, upto: Lsn) -> bool {
+        self.db.are_deferred(topic, after, upto)
+    }
+
     /// The new events of a durable entry, for live delivery (`NOS-248`). Returns `None` if the
     /// entry is unknown or has no events. May be called more than once.
     pub fn fresh(

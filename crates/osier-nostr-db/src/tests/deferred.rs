@@ -111,3 +111,19 @@ fn a_request_for_ids_finds_deferred_events_without_a_transaction() {
     fixture.commit_one(&testing::event(1, 6, 5, &[&["e", &ids[1]]], ""));
     assert_eq!(read(&fixture, &[]), [indexed.id()]);
 }
+
+#[test]
+fn only_deferred_entries_are_known_to_be_events() {
+    let mut fixture = Fixture::on(&SimDisk::new(), Settings::default());
+    for time in 1..=3 {
+        fixture.commit_one(&testing::note(1, time, ""));
+    }
+    let are_known = |after, upto| {
+        let index = &fixture.index;
+        index.are_known_events(topic(), Lsn::new(after), Lsn::new(upto))
+    };
+    assert!(are_known(1, 3));
+    assert!(!are_known(0, 3) && !are_known(1, 4));
+    fixture.view();
+    assert!(!are_known(1, 3));
+}

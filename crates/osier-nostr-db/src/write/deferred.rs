@@ -78,6 +78,15 @@ impl EventDb {
         Ok(view)
     }
 
+    pub(crate) fn are_deferred(&self, topic: TopicId, after: Lsn, upto: Lsn) -> bool {
+        let Some(epoch) = &*self.epoch.lock() else {
+            return false;
+        };
+        let deferred = epoch.deferred.lock();
+        (after.get() + 1..=upto.get())
+            .all(|lsn| deferred.entries.contains_key(&(topic, Lsn::new(lsn))))
+    }
+
     /// The events of these entries, if all of them can be deferred.
     pub(crate) fn deferrable(
         self: &Arc<Self>,

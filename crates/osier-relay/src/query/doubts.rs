@@ -24,7 +24,10 @@ pub(crate) async fn warn(relay: Arc<Relay>, completion: Arc<Completion>) {
             .absent_archive()
             .filter(|_| relay.settings().server.nostr.finish_needs_sync && is_used());
         report(&of_archives, absent.map(absence));
-        block_in_place(|| completion.imports().update());
+        // Handing this thread's tasks to another would be most of an idle relay's work.
+        if completion.imports().has_changes() {
+            block_in_place(|| completion.imports().update());
+        }
     }
 }
 

@@ -13,6 +13,7 @@ use osier::{
     Coverage, Fault, Lsn, NodeId, Osier, Role, SyncEvent, Synced, Topic, TopicId, TopicPhase,
 };
 use osier_nostr::{groups::Groups, nip::nip17::Gate};
+use osier_nostr_db::EventIndex;
 use parking_lot::Mutex;
 use tokio::{
     sync::watch,
@@ -222,6 +223,7 @@ pub(crate) struct TopicWatcher {
     served: Option<BTreeSet<TopicId>>,
     completion: Arc<Completion>,
     changes: watch::Receiver<u64>,
+    index: EventIndex,
     feed: Feed,
     inbound: Arc<Inbound>,
     groups: Option<Groups>,
@@ -253,6 +255,7 @@ impl TopicWatcher {
             osier,
             served,
             changes,
+            index: attached.index.clone(),
             feed,
             inbound,
             groups,
@@ -375,6 +378,7 @@ impl TopicWatcher {
         let mut ephemeral_items = topic.ephemeral().await?;
         let completion = Arc::clone(&self.completion);
         let feed = Arc::clone(&self.feed);
+        let index = self.index.clone();
         let inbound = Arc::clone(&self.inbound);
         let groups = self.groups.clone();
         let handle = self.tasks.spawn(async move {
@@ -382,7 +386,10 @@ impl TopicWatcher {
                 // `fetch_max` hands each position to the feed once, however often it is reported.
                 let after = Lsn::new(before.fetch_max(upto.get(), Ordering::SeqCst));
                 if upto > after {
-                    completion.imports.note_change(id);
+                    // Reading the records of imports would make the store index these events first.
+                    if !index.are_known_events(id, after, upto) {
+                        completion.imports.note_change(id);
+                    }
                     feed.submit(LogRange {
                         topic: id,
                         after,

@@ -1,6 +1,6 @@
 //! The served topics in which any node has an unfinished import (`NOS-262`).
 //!
-//! A topic is read again by the first query after it has grown, so publishing costs nothing.
+//! A topic is read again by the first query after it has grown by anything but Nostr events, so publishing costs nothing.
 
 use std::{collections::BTreeSet, mem::take};
 
@@ -29,6 +29,10 @@ impl UnfinishedImports {
 
     pub(crate) fn note_change(&self, topic: TopicId) {
         self.changed.lock().insert(topic);
+    }
+
+    pub(crate) fn has_changes(&self) -> bool {
+        !self.changed.lock().is_empty()
     }
 
     /// Also true if a topic cannot be read.
