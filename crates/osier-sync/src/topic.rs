@@ -139,7 +139,7 @@ impl Topic {
         }
     }
 
-    /// The checks walk all state, so only tests and the simulator run them.
+    /// The checks walk all state, so only builds with debug assertions run them.
     fn assert_invariants(&self, cx: &Context<'_>) {
         self.base.assert_invariants(cx);
         self.completion.assert_invariants(&self.base, cx);
@@ -149,6 +149,12 @@ impl Topic {
         self.collector.assert_invariants(cx);
         self.reviews.assert_invariants(&self.base);
         self.timelines.assert_invariants(&self.base, cx);
+        if evaluation::may_run(&self.base, cx) {
+            following::assert_invariants(&self.base);
+            if !self.base.facts_changed.is_set() {
+                links::assert_invariants(&self.base, cx);
+            }
+        }
     }
 
     fn apply(&mut self, event: TopicEvent, cx: &mut Context<'_>) {
@@ -679,7 +685,7 @@ impl Topic {
 
         // 2. The verdict may end a recovery or fail it, which decides the writes that wait.
         let has_news = base.facts_changed.take();
-        if has_news && !base.is_stopping() && !light::is_becoming_replica(base, cx) {
+        if has_news && evaluation::may_run(base, cx) {
             evaluation::run(base, completion, cx);
             writer::advance_writes(base, completion, cx);
         }

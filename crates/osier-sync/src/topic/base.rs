@@ -1,6 +1,6 @@
 //! A topic's settings and its lowest parts, which the parts above borrow together.
 //!
-//! It answers the questions that concern several of those parts, and [`Base::open`] opens every stream.
+//! It answers the questions that concern several of those parts, and [`Base::open`] opens every stream to another node.
 
 mod open;
 mod roles;
@@ -89,6 +89,10 @@ pub(crate) enum NamedBuckets {
 impl ChangeFlag {
     pub(super) const fn set(&mut self) {
         self.0 = true;
+    }
+
+    pub(super) const fn is_set(&self) -> bool {
+        self.0
     }
 
     pub(super) const fn take(&mut self) -> bool {

@@ -1,8 +1,8 @@
 //! Whether the topic is complete, and what watchers were last told of that.
 //!
-//! The verdict is a pure function of [`Completion::facts`]. No session that began before the last sign of loss counts among
-//! them (`CMP-216`), and `ask_trusted_again` voids the evidence of earlier ones. The parts above borrow the history and the
-//! buckets through this one.
+//! The verdict is a pure function of [`Completion::facts`]. After a sign of loss, a session that began earlier leaves no
+//! evidence (`CMP-216`), and `ask_trusted_again` voids what the trusted providers have left. The parts above borrow the history
+//! and the buckets through this one.
 
 mod behind;
 mod bucket;

@@ -9,7 +9,7 @@ use crate::{
     context::Context,
     limit,
     schedule::TopicTimer,
-    topic::{base::Base, buckets::as_of, completion::Completion, links, sessions},
+    topic::{base::Base, buckets::as_of, completion::Completion, light, links, sessions},
 };
 
 /// Shortens the deadline of an unanswered dial whose archive has vouched through its bucket.
@@ -28,6 +28,11 @@ fn time_out_writers(base: &mut Base, completion: &Completion, cx: &mut Context<'
             sessions::on_timeout(base, completion, writer, cx);
         }
     }
+}
+
+/// The last verdict stands while the topic stops, or its cache turns into a replica.
+pub(super) fn may_run(base: &Base, cx: &Context<'_>) -> bool {
+    !base.is_stopping() && !light::is_becoming_replica(base, cx)
 }
 
 /// Computes the verdict, reports any change, and opens the sessions that are still needed.

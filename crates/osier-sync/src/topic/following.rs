@@ -69,6 +69,20 @@ pub(super) fn end(
     }
 }
 
+pub(super) fn assert_invariants(base: &Base) {
+    if base.mode.light().is_none() {
+        return;
+    }
+    for (node, peer) in base.peers.iter() {
+        assert!(
+            peer.proof().is_none()
+                || !base.authority.trusts(*node)
+                || base.subscriptions.feeds_cache(*node),
+            "a cache follows every provider whose evidence counts"
+        );
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use osier_core::{SetSum, StoreId, Writing};

@@ -1,6 +1,6 @@
 //! Reachability and redialling. A peer is reachable through gossip or a session connection.
 //!
-//! It has no state of its own. Every wanted peer that is out of reach has a dial planned, unless it has refused for good.
+//! It has no state of its own. Every trusted peer that is out of reach has a dial planned, unless it has refused for good.
 
 pub(super) mod redial;
 
@@ -279,15 +279,18 @@ pub(super) fn wanted_peers(base: &Base, completion: &Completion) -> Vec<NodeId> 
     wanted
 }
 
+fn needs_redial(peer: &Peer) -> bool {
+    // A refusal without a retry time is final (`POL-219`).
+    let has_refused = matches!(peer.outcome(), Outcome::Refused { retry_at: None, .. });
+    !peer.is_connected() && peer.session().is_none() && !has_refused
+}
+
 /// Schedules a redial for every wanted peer that is unreachable.
 pub(super) fn dial_lost(base: &mut Base, completion: &Completion, cx: &mut Context<'_>) {
     for node in wanted_peers(base, completion) {
         if let Some(peer) = base.peers.get_mut(&node)
-                && !peer.is_connected()
-                && peer.session().is_none()
-                && peer.retry_at().is_none()
-                // A refusal without a retry time is final (`POL-219`).
-                && !matches!(peer.outcome(), Outcome::Refused { retry_at: None, .. })
+            && needs_redial(peer)
+            && peer.retry_at().is_none()
         {
             // Its connection may have closed while its last session was settling.
             peer.invalidate(Invalidation::Lost);
@@ -357,6 +360,18 @@ pub(super) fn add_neighbor(
         peer.invalidate(Invalidation::Obsolete);
     }
     update_link(base, history, node, LinkChange::Neighbor(true), cx);
+}
+
+/// Holds once the verdict is up to date, because `dial_lost` runs with it.
+pub(super) fn assert_invariants(base: &Base, cx: &Context<'_>) {
+    for (node, peer) in base.peers.iter() {
+        assert!(
+            !needs_redial(peer)
+                || !base.authority.trusts(*node)
+                || cx.schedule.is_set((cx.topic, TopicTimer::Retry(*node))),
+            "a trusted peer that is out of reach will be dialled"
+        );
+    }
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use osier_core::{Duration, Instant, NodeId, Seq};
+use osier_policy::no_provider_at;
 use osier_session::MissingText;
 use osier_status::{BehindCause, SyncEvent};
 
@@ -194,6 +195,23 @@ impl Completion {
         if was_synced {
             base.emit(SyncEvent::Behind { cause, lag_entries }, cx);
         }
+        base.facts_changed.set();
+    }
+
+    /// The node was not running, so it did not see who came and went (`POL-205`). Its links may be
+    /// dead, and only new sessions can tell.
+    pub(crate) fn on_wake(&mut self, base: &mut Base, cx: &mut Context<'_>) {
+        base.wake(cx.now);
+        self.history.lose_sight_of_archives();
+        base.subscriptions.end_all(cx);
+        // The machine may have been restored with its memory, and must not repeat a run (`CMP-208`).
+        self.history.begin_run(base, cx);
+
+        // A jump of the wall clock looks the same, and must not put off a report that is due.
+        if no_provider_at(self.waiting_since) <= cx.now {
+            self.waiting_since = cx.now;
+        }
+        self.fall_behind(base, BehindCause::LinkLost, cx);
         base.facts_changed.set();
     }
 

@@ -7,7 +7,6 @@
 use osier_core::{Currency, NodeId, Timestamp};
 use osier_policy::{Account, Heard, Proof, confirming_archive, no_provider_at};
 use osier_session::MissingText;
-use osier_status::BehindCause;
 
 use crate::{
     context::Context,
@@ -201,23 +200,6 @@ impl Completion {
         can_decide
             && self.history.account(base, base.me) != Account::Ahead
             && self.history.unmet(base).is_empty()
-    }
-
-    /// The node was not running, so it did not see who came and went (`POL-205`). Its links may be
-    /// dead, and only new sessions can tell.
-    pub(crate) fn on_wake(&mut self, base: &mut Base, cx: &mut Context<'_>) {
-        base.wake(cx.now);
-        self.history.lose_sight_of_archives();
-        base.subscriptions.end_all(cx);
-        // The machine may have been restored with its memory, and must not repeat a run (`CMP-208`).
-        self.history.begin_run(base, cx);
-
-        // A jump of the wall clock looks the same, and must not put off a report that is due.
-        if no_provider_at(self.waiting_since) <= cx.now {
-            self.waiting_since = cx.now;
-        }
-        self.fall_behind(base, BehindCause::LinkLost, cx);
-        base.facts_changed.set();
     }
 }
 

@@ -1,4 +1,4 @@
-//! The only ways in which the evidence of a provider's session or refresh ends outside that session (`CMP-33`).
+//! What ends the evidence of a provider's session or refresh, apart from a later session (`CMP-33`).
 
 use osier_core::Instant;
 use osier_policy::{Outcome, Phase, UNTRUSTED_MARKER_TTL};
