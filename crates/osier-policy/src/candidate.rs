@@ -15,18 +15,6 @@ pub fn still_pending<P: Proof>(facts: &Facts<P>) -> u32 {
     count(&open(&candidates(facts)))
 }
 
-/// A drained archive that is complete, if nothing that any archive has announced is missing.
-pub fn confirming_archive<P: Proof>(facts: &Facts<P>) -> Option<NodeId> {
-    let candidates = candidates(facts);
-    if ahead(facts, &candidates) > 0 {
-        return None;
-    }
-    let mut complete = candidates
-        .iter()
-        .filter(|candidate| candidate.is_archive() && candidate.is_complete);
-    complete.next().map(|candidate| candidate.node)
-}
-
 /// How many nodes have announced entries that are not held. This node's earlier stores count.
 pub(crate) fn ahead<P>(facts: &Facts<P>, candidates: &[Candidate<'_, P>]) -> usize {
     let accounts = candidates
@@ -45,7 +33,7 @@ pub(crate) struct Candidate<'a, P> {
     pub(crate) standing: Standing,
     pub(crate) provider: &'a ProviderFacts<P>,
     /// Whether its proof shows that this node has the whole history.
-    is_complete: bool,
+    pub(crate) is_complete: bool,
 }
 
 impl<'a, P: Proof> Candidate<'a, P> {

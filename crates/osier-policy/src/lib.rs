@@ -42,7 +42,7 @@ mod verdict;
 pub use access_list::{Access, AccessList};
 pub use archived::Archived;
 pub use backoff::{Backoff, start_jitter};
-pub use candidate::{confirming_archive, still_pending};
+pub use candidate::still_pending;
 pub use deadline::{
     HEDGE_AFTER_PROGRESS, HEDGE_AFTER_START, NO_PROVIDER_AFTER, SILENT_AFTER, UNTRUSTED_MARKER_TTL,
     hedge_at, no_provider_at, silent_at,
@@ -66,4 +66,4 @@ pub use space_grants::SpaceGrants;
 pub use trust::{
     LocalTrust, Rank, RankTextInvalid, Standing, TrustList, TrustListFull, TrustSource,
 };
-pub use verdict::{AgreementGroup, Convergence, Verdict, Voucher, verdict};
+pub use verdict::{AgreementGroup, Convergence, Verdict, Voucher, confirming_archive, verdict};

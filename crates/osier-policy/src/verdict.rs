@@ -141,6 +141,17 @@ pub fn verdict<P: Proof>(rule: Rule, facts: &Facts<P>) -> Verdict<P> {
     }
 }
 
+/// A drained archive that is complete, unless an announcement stands against it as in a verdict (`POL-206`).
+pub fn confirming_archive<P: Proof>(rule: Rule, facts: &Facts<P>) -> Option<NodeId> {
+    let candidates = candidate::candidates(facts);
+    let confirming = candidates.iter().find(|candidate| {
+        candidate.is_archive()
+            && candidate.is_complete
+            && !is_contradicted(rule, candidate, facts, &candidates)
+    });
+    confirming.map(|candidate| candidate.node)
+}
+
 /// Whether the voucher says "complete" although an archive has announced more (`POL-5`, `POL-206`).
 fn is_outdone<P: Proof>(
     rule: Rule,
@@ -148,10 +159,21 @@ fn is_outdone<P: Proof>(
     facts: &Facts<P>,
     candidates: &[Candidate<'_, P>],
 ) -> bool {
-    let ahead = candidate::ahead(facts, candidates);
     // Only "complete" can be contradicted by an announcement. A voucher with a floor claims no more
     // than its own snapshot.
-    if ahead == 0 || voucher.coverage() != Some(Coverage::Complete) {
+    voucher.coverage() == Some(Coverage::Complete)
+        && is_contradicted(rule, voucher, facts, candidates)
+}
+
+/// Whether announced entries are missing, and those who agree with the voucher do not outvote that.
+fn is_contradicted<P: Proof>(
+    rule: Rule,
+    voucher: &Candidate<'_, P>,
+    facts: &Facts<P>,
+    candidates: &[Candidate<'_, P>],
+) -> bool {
+    let ahead = candidate::ahead(facts, candidates);
+    if ahead == 0 {
         return false;
     }
     let state = voucher.proof().map(Proof::state);

@@ -198,7 +198,7 @@ fn an_older_archive_cannot_confirm_after_another_announced_more() {
         let verdict = verdict(rule, &facts);
         assert_eq!(failure(&verdict), Some((Failure::Exhausted, &reasons[..])));
     }
-    assert_eq!(confirming_archive(&facts), None);
+    assert_eq!(confirming_archive(Rule::StorageFirst, &facts), None);
 
     facts.providers.insert(node(2), ahead(Outcome::Unasked));
     let first_trusted = verdict(Rule::FirstTrusted, &facts);
@@ -207,7 +207,10 @@ fn an_older_archive_cannot_confirm_after_another_announced_more() {
     // The complete archive answers for one that has announced nothing more.
     facts.providers.insert(node(2), away(Account::Open));
     assert_eq!(said(&storage_first(&facts)), Some((node(1), COMPLETE)));
-    assert_eq!(confirming_archive(&facts), Some(node(1)));
+    assert_eq!(
+        confirming_archive(Rule::StorageFirst, &facts),
+        Some(node(1))
+    );
 }
 
 /// `POL-206`.
@@ -216,7 +219,13 @@ fn a_majority_outvotes_an_announcement_but_a_tie_does_not() {
     let agreeing = |n| (node(n), trusted(drained(COMPLETE, 1)));
     let mut facts = facts([agreeing(1), (node(3), away(Account::Ahead))]);
     assert_eq!(said(&verdict(Rule::StrictMajority, &facts)), None);
+    assert_eq!(confirming_archive(Rule::StrictMajority, &facts), None);
     facts.providers.extend([agreeing(2)]);
+    assert_eq!(
+        confirming_archive(Rule::StrictMajority, &facts),
+        Some(node(1))
+    );
+    assert_eq!(confirming_archive(Rule::StorageFirst, &facts), None);
     let by_majority = verdict(Rule::StrictMajority, &facts);
     assert_eq!(said(&by_majority), Some((node(1), COMPLETE)));
     assert_eq!(said(&storage_first(&facts)), None);
@@ -237,7 +246,7 @@ fn a_new_store_does_not_stand_in_for_an_unseen_one() {
     for wiped in [trusted(incomplete(1)), ahead(outdated(1))] {
         let facts = facts([(node(1), trusted(outdated(2))), (node(2), wiped)]);
         assert_eq!(said(&storage_first(&facts)), None);
-        assert_eq!(confirming_archive(&facts), None);
+        assert_eq!(confirming_archive(Rule::StorageFirst, &facts), None);
     }
 }
 

@@ -6,7 +6,7 @@ use osier_status::{Convergence, TopicPhase};
 use osier_sync::Rule;
 use strum::IntoEnumIterator;
 
-use super::support::{entries, no_violation, phase, reaches, synced, world, write};
+use super::support::{entries, no_violation, phase, reaches, start_all, synced, world, write};
 
 /// Entries that each archive has written.
 const EACH: u64 = 6;
@@ -305,4 +305,43 @@ fn no_majority_outvotes_what_an_archive_knows_that_it_has_lost() {
         detail.is_recovering && detail.next_step.is_some(),
         "{detail:?}"
     );
+}
+
+/// `POL-206`, `STO-215`. The topic is synced, so no status would name a step that ends the recovery.
+#[test]
+fn a_recovery_ends_when_a_majority_outvotes_an_absent_archive() {
+    let (restored, absent) = (2, 3);
+    let archive = |node| {
+        let voting = NodeSpec {
+            rule: Rule::StrictMajority,
+            ..NodeSpec::archive()
+        };
+        let others = (0..=absent).filter(|other| *other != node);
+        others.fold(voting, |spec, other| {
+            spec.trusting(other, 10, Role::Archive)
+        })
+    };
+    let mut world = world((0..=absent).map(archive).collect());
+    start_all(&mut world);
+    write(&mut world, 0, 1);
+    world.run_for(30 * SEC);
+    world.act(&Action::BackUp { node: restored });
+    world.stop(restored);
+    world.partition(&[absent], &[0, 1]);
+    world.publish(absent, 0, 500);
+    world.run_for(60 * SEC);
+
+    // It hears of those entries, and gets few of them.
+    world.partition(&[restored], &[0, 1]);
+    world.limit_downlink(restored, 4);
+    world.restore(restored);
+    world.start(restored);
+    world.run_for(8 * SEC);
+    world.crash(absent);
+    world.reconnect(&[restored], &[0, 1]);
+    world.run_for(180 * SEC);
+    no_violation(&world);
+    assert!(entries(&world, restored) < 501);
+    assert_eq!(phase(&world, restored), Some(TopicPhase::Synced));
+    assert!(!world.detail(restored, 0).unwrap().is_recovering);
 }

@@ -164,7 +164,7 @@ impl Completion {
         if !is_filling && !self.history.is_recovering() {
             return;
         }
-        let confirming = confirming_archive(&self.facts(base, cx.now));
+        let confirming = confirming_archive(base.rule(), &self.facts(base, cx.now));
         let proof = confirming.and_then(|archive| base.peers.get(&archive)?.proof());
         let has_whole_history = proof.is_some_and(|proof| proof.coverage().is_complete());
         if self.history.is_recovering() && (confirming.is_some() || self.has_recovered_alone(base))
