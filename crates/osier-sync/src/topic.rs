@@ -535,6 +535,10 @@ impl Topic {
                 self.apply_unstored_control(&refreshed.entries, cx);
                 refresh::on_refreshed(&mut self.base, &mut self.completion, stream, *refreshed, cx);
             }
+            (Side::Client, event @ SessionEvent::Started { .. }) => {
+                sessions::on_event(base, completion, stream, event, cx);
+                gossip::on_session_granted(base, completion, peer, cx);
+            }
             (Side::Client, event) => {
                 sessions::on_event(base, completion, stream, event, cx);
             }

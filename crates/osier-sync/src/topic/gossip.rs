@@ -199,8 +199,27 @@ pub(super) fn send_entries(
             has_announced |= base.broadcaster.send(announce, cx);
         }
     }
-    // Only a checkpoint says which run has these entries (`CMP-223`).
-    if has_announced && !completion.history.run().has_just_gossiped(cx.now) {
+    if has_announced {
+        back_hint(base, completion, cx);
+    }
+}
+
+/// A client signs its checkpoint before it dials, and takes its summary afterwards. So the summary may have shown more.
+pub(super) fn on_session_granted(
+    base: &mut Base,
+    completion: &mut Completion,
+    provider: NodeId,
+    cx: &mut Context<'_>,
+) {
+    let session = base.peers.get(&provider).and_then(|peer| peer.session());
+    if session.is_some_and(|session| session.state() != base.commits.held().summary.state) {
+        back_hint(base, completion, cx);
+    }
+}
+
+/// Follows a hint with a checkpoint, which alone says which run has the entries (`CMP-223`).
+fn back_hint(base: &mut Base, completion: &mut Completion, cx: &mut Context<'_>) {
+    if !completion.history.run().has_just_gossiped(cx.now) {
         gossip_checkpoint(base, completion, cx);
     }
 }

@@ -4,7 +4,7 @@ use osier_core::Role;
 use osier_roster::Change;
 use osier_sim::{Action, MS, NodeSpec, Person, SEC};
 
-use super::support::{no_violation, running, sessions_begun, tuned, write};
+use super::support::{joined_through, no_violation, running, sessions_begun, tuned, write};
 
 /// `CMP-223`. The restored archive has fewer entries than its earlier store, and one that nobody else has.
 #[test]
@@ -105,4 +105,32 @@ fn an_empty_store_does_not_answer_for_the_handshake_of_a_wiped_one() {
     world.run_for(20 * SEC);
     no_violation(&world);
     assert_eq!(world.state(other, 0).unwrap().synced, None);
+}
+
+/// `CMP-223`. The checkpoint of the archive's session dates from before the dial.
+#[test]
+fn entries_that_an_archive_took_while_it_dialled_are_missed_after_its_rollback() {
+    let (archive, member) = (0, 1);
+    let specs = vec![NodeSpec::archive(), NodeSpec::peer()];
+    let mut world = joined_through(&[archive, member], specs);
+    world.start(archive);
+    world.publish(archive, 0, 200);
+    world.run_for(SEC);
+    world.act(&Action::BackUp { node: archive });
+    world.publish(archive, 0, 3);
+    world.run_for(100 * MS);
+
+    world.limit_downlink(member, 12);
+    world.start(member);
+    assert!(world.run_while(5 * SEC, |world| sessions_begun(world, archive, 0) == 0));
+    world.run_for(150 * MS);
+    assert_eq!(sessions_begun(&world, member, 0), 0);
+    world.crash(archive);
+    world.roll_back(archive);
+    world.start(archive);
+    world.run_for(60 * SEC);
+    no_violation(&world);
+    assert_eq!(world.stored_count(member, 0), 200);
+    assert_eq!(world.state(member, 0).unwrap().synced, None);
+    assert!(world.detail(archive, 0).unwrap().is_recovering);
 }
