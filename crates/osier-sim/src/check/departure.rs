@@ -24,6 +24,8 @@ pub(crate) struct Departures {
     /// By observer and archive.
     knowledge: BTreeMap<(Observer, NodeIndex), Knowledge>,
     replaced_disks: Vec<ReplacedDisk>,
+    /// The index of the replaced disk that a rollback has made a node's backup.
+    backups: BTreeMap<NodeIndex, usize>,
 }
 
 /// A disk that was wiped or restored.
@@ -31,7 +33,7 @@ pub(crate) struct Departures {
 pub(crate) struct ReplacedDisk {
     pub(crate) node: NodeIndex,
     pub(crate) at: Time,
-    /// Whether any archive can have seen it go away, or a person has given it up.
+    /// Whether any archive can have seen it go away, a person has given it up, or it is back.
     pub(crate) is_accounted_for: bool,
     /// The complete archives that were in sync with it then, and have stayed long enough to notice.
     pub(crate) witnesses: Vec<NodeIndex>,
@@ -152,6 +154,22 @@ impl Departures {
         });
     }
 
+    /// The disk that was replaced last is now its node's backup.
+    pub(crate) fn kept_as_backup(&mut self, node: NodeIndex) {
+        self.backups.insert(node, self.replaced_disks.len() - 1);
+    }
+
+    pub(crate) fn backup_overwritten(&mut self, node: NodeIndex) {
+        self.backups.remove(&node);
+    }
+
+    /// A node runs on its backup again. If that is a replaced disk, nothing has gone with it.
+    pub(crate) fn backup_returned(&mut self, node: NodeIndex) {
+        if let Some(disk) = self.backups.remove(&node) {
+            self.replaced_disks[disk].is_accounted_for = true;
+        }
+    }
+
     /// A person gives up the disks that have been replaced so far.
     pub(crate) fn declared(&mut self, observer: Observer) {
         for disk in &mut self.replaced_disks {
@@ -218,6 +236,23 @@ mod tests {
         }
         assert_eq!(departures.known_to(absent), [1]);
         assert!(departures.known_to(informed).is_empty());
+    }
+
+    #[test]
+    fn only_the_very_disk_that_returns_is_accounted_for() {
+        for is_overwritten in [false, true] {
+            let mut departures = Departures::default();
+            departures.disk_replaced(1, 10, &[0], Vec::new());
+            departures.disk_replaced(1, 20, &[0], Vec::new());
+            departures.kept_as_backup(1);
+            if is_overwritten {
+                departures.backup_overwritten(1);
+            }
+            departures.backup_returned(1);
+            let disks = departures.replaced_disks();
+            assert!(!disks[0].is_accounted_for);
+            assert_eq!(disks[1].is_accounted_for, !is_overwritten);
+        }
     }
 
     #[test]

@@ -72,6 +72,7 @@ impl World {
             Action::BackUp { node } => {
                 let seed = self.rng.disk.bits();
                 self.nodes[node].storage.back_up(seed);
+                self.checks.departures.backup_overwritten(node);
             }
             Action::Restore { node, span } if self.is_up(node) && !self.calm => {
                 self.stop(node);

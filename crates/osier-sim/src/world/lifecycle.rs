@@ -205,6 +205,7 @@ impl World {
         if self.nodes[index].storage.restore(id, records_loss) {
             trace!(self, index, "is restored from a backup");
             self.reach.met(Fault::Restore);
+            self.checks.departures.backup_returned(index);
             self.disk_replaced(index);
         }
     }

@@ -192,10 +192,12 @@ impl World {
             self.checks.rosters.unaccounted.extend(lost_topics);
             trace!(self, index, "is rolled back");
             self.reach.met(Fault::Rollback);
+            self.checks.departures.backup_returned(index);
             // A copy that was restored, and never started, is still a restored disk.
             let notes = self.nodes[index].storage.store.notes(self.topic(0));
             if notes.expect("memory can be read").has_lost_entries {
                 self.disk_replaced(index);
+                self.checks.departures.kept_as_backup(index);
             } else {
                 self.checks.wiped(index);
             }
