@@ -88,6 +88,16 @@ fn take_retractions_of(world: &mut World, returning: NodeIndex) -> bool {
     has_taken
 }
 
+/// A thief may have the only admin's device. The owner's recovery link then makes another.
+fn take_retractions_on_new_device(world: &mut World, server: NodeIndex) -> bool {
+    let device = world.add_node(NodeSpec::light(8));
+    world.start(device);
+    let has_taken =
+        world.replace_server(device, server) && take_retractions_of(world, world.knobs.founder());
+    world.retire(device);
+    has_taken
+}
+
 /// Only a lost server may need a person.
 fn agree(world: &mut World) {
     let differs = |world: &mut World| disagreement(world).is_some();
@@ -120,7 +130,8 @@ fn replace_server(world: &mut World) {
         world.roster(founder).is_none() && world.roster(server).is_none()
     });
     let is_replaced = world.replace_server(founder, server)
-        || take_retractions_of(world, founder) && world.replace_server(founder, server);
+        || take_retractions_of(world, founder) && world.replace_server(founder, server)
+        || take_retractions_on_new_device(world, server) && world.replace_server(founder, server);
     if !is_replaced {
         let last = world.replies.values().next_back().cloned();
         world.fail(format!(
