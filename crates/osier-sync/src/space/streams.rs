@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use osier_core::{Instant, LinkKey, NodeId, RecordHash};
+use osier_core::{Instant, LinkKey, NodeId, RecordHash, Timestamp};
 use osier_roster::{Exchange, Handover, Log, Position, Recipient, Record, Refusal, Submission};
 
 use crate::{context::Context, input::SessionKey, limit, output::Output, routes::Side};
@@ -128,7 +128,7 @@ impl Stream {
             .collect()
     }
 
-    fn records_due(&mut self, log: &Log, permitted: &[Record]) -> Vec<Exchange> {
+    fn records_due(&mut self, log: &Log, permitted: &[Record], wall: Timestamp) -> Vec<Exchange> {
         let whole = |records: Vec<Record>| Exchange::Records {
             records,
             is_last: true,
@@ -142,7 +142,9 @@ impl Stream {
         // A peer whose removal is the last record may have all of them too, but nothing of the other branch.
         let is_party = match self.enrolment {
             Enrolment::Listed => true,
-            Enrolment::Unlisted => self.link.is_some(),
+            Enrolment::Unlisted => self
+                .link
+                .is_some_and(|link| log.roster().link_at(link, wall).is_ok()),
             Enrolment::Removed => false,
         };
         let rivals = log
@@ -314,7 +316,7 @@ impl Streams {
         if let Some(log) = log {
             let permitted;
             (permitted, link) = permitted_records(log, stream, heir, cx);
-            messages = stream.records_due(log, permitted);
+            messages = stream.records_due(log, permitted, cx.wall);
             messages.extend(stream.dropped_due(log, cx.me));
         }
         let term = last_term(log);

@@ -110,6 +110,32 @@ fn a_device_that_joins_and_leaves_in_one_stream_gets_no_proof_of_a_fork() {
     assert_eq!(halt(guest), None);
 }
 
+/// ROS-19: its removal is the last record of one branch, so it may have all of that one.
+#[test]
+fn a_removed_device_gets_no_proof_of_a_fork_with_a_closed_link() {
+    let (witness, removed) = (1, 2);
+    let mut world = running(&[NodeSpec::peer(), NodeSpec::peer()], |_| {});
+    world.stop(removed);
+    world.act(&Action::BackUp { node: SERVER });
+    world.invite(SERVER, None);
+    world.run_for(SEC);
+    world.stop(witness);
+    world.stop(SERVER);
+    world.roll_back(SERVER);
+    world.start(SERVER);
+    world.remove_member(removed);
+    world.start(witness);
+    world.run_for(3 * SEC);
+    world.stop(witness);
+    assert_eq!(world.roster(SERVER).unwrap().halt(), Some(Halt::Forked));
+
+    world.start(removed);
+    world.run_for(3 * SEC);
+    assert!(!world.try_join(removed, &world.recovery_link(removed)));
+    no_violation(&world);
+    assert_eq!(world.roster(removed).unwrap().halt(), None);
+}
+
 /// CLO-7, CLO-11: a session whose upload was turned away does not cover the client's checkpoint.
 #[test]
 fn a_server_that_has_resigned_does_not_claim_an_entry_that_it_turned_away() {
