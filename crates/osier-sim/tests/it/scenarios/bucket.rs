@@ -265,3 +265,40 @@ fn a_replay_node_prefers_a_reachable_archive_too() {
     let said = verdict(&world, JOINER);
     assert_eq!((said.coverage.is_complete(), said.as_of), (false, None));
 }
+
+/// `POL-211`. The peers are ranked best, so their old answers are the quorum until they are asked again.
+#[test]
+fn a_quorum_that_rests_on_a_bucket_becomes_current_when_the_archive_returns() {
+    let (peers, voter) = ([1, 2], 3);
+    let voting = NodeSpec {
+        rule: "quorum:2".parse().unwrap(),
+        ..NodeSpec::peer()
+    };
+    let specs = vec![
+        NodeSpec::archive(),
+        NodeSpec::peer(),
+        NodeSpec::peer(),
+        voting
+            .trusting(peers[0], 1, Role::Peer)
+            .trusting(peers[1], 2, Role::Peer)
+            .trusting(OWNER, 200, Role::Archive),
+    ];
+    let mut world = tuned(specs, |knobs| knobs.buckets = 1);
+    (0..voter).for_each(|node| world.start(node));
+    upload_more(&mut world, 5);
+    world.run_for(10 * SEC);
+    world.stop(OWNER);
+    world.start(voter);
+    world.run_for(30 * SEC);
+    assert!(verdict(&world, voter).as_of.is_some());
+
+    world.publish(voter, 0, 1);
+    world.run_for(5 * SEC);
+    world.start(OWNER);
+    world.run_for(180 * SEC);
+    let said = verdict(&world, voter);
+    assert!(
+        said.as_of.is_none() && said.coverage.is_complete(),
+        "{said:?}"
+    );
+}

@@ -162,7 +162,9 @@ impl Completion {
     }
 
     pub(crate) fn awaits_agreement(&self, base: &Base) -> bool {
-        matches!(base.rule(), Rule::StrictMajority | Rule::Quorum { .. }) && !self.is_synced()
+        // A bucket's confirmation only stands in for that of the providers.
+        let is_confirmed = self.synced().is_some_and(|synced| synced.as_of.is_none());
+        matches!(base.rule(), Rule::StrictMajority | Rule::Quorum { .. }) && !is_confirmed
     }
 
     /// Whether the rule is waiting for a third provider only because another has drained in a
