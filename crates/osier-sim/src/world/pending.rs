@@ -64,7 +64,9 @@ impl World {
         let me = self.node_id(index);
         let upto = self.topic_state(index, topic)?.upto;
         let archives = self.archives_trusted_by(index, number).into_iter();
-        let archives: Vec<NodeId> = archives.map(|archive| self.node_id(archive)).collect();
+        let mut archives: Vec<NodeId> = archives.map(|archive| self.node_id(archive)).collect();
+        // A removed device's status lists no provider, not even the server whose cut confirms its entries.
+        archives.extend(self.roster(index).map(|log| log.roster().sequencer()));
         let trusted = self.pending_reports.trusted.entry((me, topic)).or_default();
         trusted.extend(archives);
         let trusted = &self.pending_reports.trusted[&(me, topic)];
