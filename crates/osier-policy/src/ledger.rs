@@ -165,7 +165,10 @@ impl Ledger {
 
     /// Covers the checkpoints that describe exactly this history. Returns whether there were any.
     pub fn cover_state(&mut self, set: SetSum, state: StateHash) -> bool {
-        let had_hint = self.hints.remove_state(state) | self.handshakes.remove_state(state);
+        // A state hash names only the ends of chains, which can arrive before the rest.
+        let entries = set.count();
+        let had_hint =
+            self.hints.remove_held(entries, state) | self.handshakes.remove_held(entries, state);
         let mut equal = self.uncovered();
         equal.retain(|known| known.checkpoint.set == set && known.checkpoint.state == state);
         for statement in &equal {

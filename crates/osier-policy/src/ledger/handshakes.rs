@@ -60,9 +60,11 @@ impl Handshakes {
     }
 
     /// Returns whether any was removed.
-    pub(super) fn remove_state(&mut self, state: StateHash) -> bool {
+    pub(super) fn remove_held(&mut self, entries: u64, state: StateHash) -> bool {
         self.0
-            .extract_if(.., |_, shown| shown.state == state)
+            .extract_if(.., |_, shown| {
+                shown.state == state && shown.entries <= entries
+            })
             .count()
             > 0
     }

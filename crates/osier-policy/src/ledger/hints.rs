@@ -57,8 +57,10 @@ impl Hints {
     }
 
     /// Returns whether any hint was removed, like the next one.
-    pub(super) fn remove_state(&mut self, state: StateHash) -> bool {
-        let equal = self.0.extract_if(.., |_, hint| hint.state == Some(state));
+    pub(super) fn remove_held(&mut self, entries: u64, state: StateHash) -> bool {
+        let equal = self.0.extract_if(.., |_, hint| {
+            hint.state == Some(state) && hint.entries <= entries
+        });
         equal.count() > 0
     }
 

@@ -80,6 +80,7 @@ fn a_hint_lasts_until_as_much_is_held_or_signed() {
     let mut hinted = reloaded(&hinted);
     assert!(!hinted.cover_hint(id(A), 6) && !hinted.cover_hint(id(B), 7));
     assert!(!hinted.cover_state(set(7), state(8)));
+    assert!(!hinted.cover_state(set(6), state(7)), "it has a hole");
     hinted.cover(&signed(A, 6, 100));
     assert!(hinted.has_uncovered());
 
