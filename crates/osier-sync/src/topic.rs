@@ -561,7 +561,7 @@ impl Topic {
                 completion.on_runs_event(base, stream, event, cx);
             }
             (Side::Subscriber, SessionEvent::Appended(appended)) => {
-                self.on_appended(peer, *appended, cx);
+                self.on_appended(stream, *appended, cx);
             }
             (Side::Subscriber, event) => following::on_event(base, completion, peer, event, cx),
             (Side::Responder | Side::Publisher | Side::Refresher, event) => {
@@ -582,7 +582,12 @@ impl Topic {
         }
     }
 
-    fn on_appended(&mut self, node: NodeId, appended: Appended, cx: &mut Context<'_>) {
+    fn on_appended(
+        &mut self,
+        stream @ (node, _): (NodeId, SessionKey),
+        appended: Appended,
+        cx: &mut Context<'_>,
+    ) {
         self.base
             .subscriptions
             .on_update(node, appended.end.summary.state);
@@ -599,7 +604,7 @@ impl Topic {
             refresh::store_appended(
                 &mut self.base,
                 &mut self.completion.history,
-                node,
+                stream,
                 appended,
                 cx,
             );

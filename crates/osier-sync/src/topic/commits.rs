@@ -74,7 +74,7 @@ pub(crate) enum Origin {
     /// A change to a light node's cache, and the refresh that calls for it.
     Edit(Option<(NodeId, SessionKey)>, CacheEdit),
     /// The log that a light node follows, up to this end.
-    Subscription(NodeId, Box<LogEnd>),
+    Subscription((NodeId, SessionKey), Box<LogEnd>),
     /// A light node's batch, with the entries to gossip for it.
     Delivered((NodeId, SessionKey), Vec<Verified<Entry>>),
     /// A batch of an offer.

@@ -50,8 +50,8 @@ pub(super) fn on_stored(
             refresh::on_refresh_stored(base, completion, session, cx);
         }
         Origin::Edit(None, _) => light::on_cache_ended(base, completion, cx),
-        Origin::Subscription(node, end) => {
-            refresh::on_appended_stored(base, &mut completion.history, node, &end);
+        Origin::Subscription(stream, end) => {
+            refresh::on_appended_stored(base, &mut completion.history, stream, &end);
         }
         Origin::Delivered(session, to_gossip) => {
             sessions::on_stored(base, session, 0, Ok(withheld), cx);
@@ -110,7 +110,7 @@ pub(super) fn on_failed(
             sessions::on_stored(base, session, 0, Err(()), cx);
         }
         Origin::Edit(None, _) => base.facts_changed.set(),
-        Origin::Subscription(node, _) => {
+        Origin::Subscription((node, _), _) => {
             following::end(base, completion, node, SessionResult::Redundant, cx);
         }
         Origin::Gossip => completion.fall_behind(base, BehindCause::Gap, cx),

@@ -172,7 +172,7 @@ pub(super) fn cancel_refreshes(
 pub(crate) fn store_appended(
     base: &mut Base,
     history: &mut History,
-    node: NodeId,
+    stream @ (node, _): (NodeId, SessionKey),
     mut appended: Appended,
     cx: &mut Context<'_>,
 ) {
@@ -198,12 +198,12 @@ pub(crate) fn store_appended(
     }
     // A commit in flight may evict the entries, or have yet to report them.
     if (appended.is_cached || appended.entries.is_empty()) && base.commits.is_idle() {
-        on_appended_stored(base, history, node, &appended.end);
+        on_appended_stored(base, history, stream, &appended.end);
     } else {
         history.commit(
             base,
             appended.entries,
-            Origin::Subscription(node, Box::new(appended.end)),
+            Origin::Subscription(stream, Box::new(appended.end)),
             cx,
         );
     }
@@ -212,11 +212,14 @@ pub(crate) fn store_appended(
 pub(crate) fn on_appended_stored(
     base: &mut Base,
     history: &mut History,
-    node: NodeId,
+    (node, key): (NodeId, SessionKey),
     end: &LogEnd,
 ) {
+    // A refresh may have replaced the subscription meanwhile, because entries lay between the two.
+    let continues_refresh =
+        base.subscriptions.key(node) == Some(key) && base.subscriptions.feeds_cache(node);
     let proof = base.peers.get(&node).and_then(|peer| peer.proof());
-    let Some(proof) = proof.filter(|_| base.subscriptions.feeds_cache(node)) else {
+    let Some(proof) = proof.filter(|_| continues_refresh) else {
         return forget_matches(base);
     };
     if base.commits.is_whole() && proof.coverage().is_complete() && base.authority.is_archive(node)
