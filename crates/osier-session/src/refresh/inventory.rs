@@ -201,8 +201,11 @@ impl Inventory {
         let is_doubted = |listed: &&Listed| {
             let is_leaving = leaving.contains(&listed.hash);
             if listed.author == self.me {
-                // One that has stayed below the floor may have missed its retraction earlier.
-                is_leaving && (includes_own || !listed.is_within(self.request.floor))
+                // One that has stayed below the floor may have missed its retraction earlier. So may a value, whose
+                // message can have been retracted before the provider had the value.
+                let may_have_missed =
+                    listed.kind == Kind::VALUE || !listed.is_within(self.request.floor);
+                is_leaving && (includes_own || may_have_missed)
             } else {
                 let is_own_record = Some(listed.hash) == self.order.own_record;
                 (is_leaving || is_own_record) && has_changed || lacked.contains(&listed.hash)
