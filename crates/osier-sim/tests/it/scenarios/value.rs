@@ -5,7 +5,7 @@ use osier_session::{Mark, ReadMark};
 use osier_sim::{Flaw, MS, NodeSpec, SEC, World};
 use osier_sync::{Message, Rule, TimelineId, Values};
 
-use super::support::{no_violation, start_all, tuned};
+use super::support::{no_violation, start_all, tuned, write};
 
 const ARCHIVE: usize = 0;
 const LIGHT: usize = 1;
@@ -258,6 +258,34 @@ fn a_writer_erases_its_value_about_a_message_that_was_retracted_long_ago() {
     world.run_for(5 * SEC);
     no_violation(&world);
     assert_eq!(world.unerased(&[ARCHIVE, LIGHT, OTHER], 0), None);
+}
+
+/// `LGT-18`: one refresh uploads the value. With enough later messages, the next one evicts it.
+#[test]
+fn a_writer_erases_what_it_wrote_offline_about_a_retracted_message() {
+    for later in [1, 150] {
+        let mut world = three_nodes();
+        let mut writer = author(&world, 0);
+        let message = writer.next(b"old");
+        let mut entries = vec![message.clone(), writer.retract(message.hash())];
+        entries.extend((0..300).map(|_| writer.next(b"later")));
+        world.preload(ARCHIVE, entries);
+        start_all(&mut world);
+        world.run_for(5 * SEC);
+        world.stop(ARCHIVE);
+        world.set_value(
+            (LIGHT, 0),
+            Some(Mark::of(&message)),
+            "reply",
+            Some("quotes it"),
+        );
+        write(&mut world, LIGHT, later);
+        world.start(ARCHIVE);
+        world.publish(ARCHIVE, 0, 1);
+        world.run_for(60 * SEC);
+        no_violation(&world);
+        assert_eq!(world.unerased(&[ARCHIVE, LIGHT, OTHER], 0), None, "{later}");
+    }
 }
 
 /// `LGT-3`.

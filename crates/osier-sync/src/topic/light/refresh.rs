@@ -321,3 +321,40 @@ pub(crate) fn on_cache_unsubscribed(
         failure => result::fail_provider(base, completion, node, failure, cx),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use osier_core::{SetSum, Writing};
+    use osier_policy::Outcome;
+    use osier_session::LogPrefix;
+
+    use super::*;
+    use crate::{
+        fixture::{Fixture, MEMBER, OWNER, at, drained, node},
+        topic::subscriptions::Subscription,
+    };
+
+    #[test]
+    fn an_update_of_a_replaced_subscription_covers_nothing() {
+        let (replaced, running) = (SessionKey(1), SessionKey(2));
+        let (mut base, mut completion) = Fixture::new(MEMBER, Writing::Open).parts();
+        let (archive, history) = (node(OWNER), &mut completion.history);
+        let mut end = history.log_end(&base);
+        end.point.run.node = archive;
+        end.point.position = 11;
+        let start = LogPrefix {
+            store: end.store,
+            run: end.run,
+            position: 0,
+            set: SetSum::EMPTY,
+        };
+        let subscription = Subscription::new(running, start, at(0), true, None);
+        base.subscriptions.insert(archive, subscription);
+        base.peer_mut(archive, at(0))
+            .conclude(Outcome::Drained(drained(at(0))));
+        for (key, held) in [(replaced, 0), (running, 11)] {
+            on_appended_stored(&mut base, history, (archive, key), &end);
+            assert_eq!(history.ledger().vector().row(end.point.run).held, held);
+        }
+    }
+}
