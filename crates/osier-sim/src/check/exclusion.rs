@@ -84,15 +84,16 @@ impl World {
                 .texts_in(bytes)
                 .any(|(of, _)| is_excluded(of))
         };
+        // An application hears of a term a moment after the store does.
+        let stored = self.checks.rosters.stored(from).unwrap_or(shown);
+        let is_successor = |log: &Log| {
+            log.latest_sequencer().node == peer && log.was_sequencer(self.node_id(from))
+        };
         let leak = match sent {
             Sent::First(Message::Refuse(_)) => None,
             // A former server offers its entries to the present one, and hears only which of them are wanted.
             Sent::First(Message::Want(_)) if shown.was_sequencer(peer) => None,
-            _ if shown.latest_sequencer().node == peer
-                && shown.was_sequencer(self.node_id(from)) =>
-            {
-                None
-            }
+            _ if is_successor(shown) || is_successor(stored) => None,
             Sent::Gossip(bytes) => {
                 (is_excluded(topic) || has_excluded_text(bytes)).then_some("gossip")
             }
