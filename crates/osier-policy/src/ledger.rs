@@ -166,15 +166,23 @@ impl Ledger {
     /// Covers the checkpoints that describe exactly this history. Returns whether there were any.
     pub fn cover_state(&mut self, set: SetSum, state: StateHash) -> bool {
         // A state hash names only the ends of chains, which can arrive before the rest.
-        let entries = set.count();
-        let had_hint =
-            self.hints.remove_held(entries, state) | self.handshakes.remove_held(entries, state);
+        let had_hint = self.remove_hints(set.count(), state);
         let mut equal = self.uncovered();
         equal.retain(|known| known.checkpoint.set == set && known.checkpoint.state == state);
         for statement in &equal {
             self.cover(statement);
         }
         had_hint || !equal.is_empty()
+    }
+
+    /// A history without holes has all that its state hash stands for, whatever number a hint has claimed. Returns whether
+    /// there was such a hint.
+    pub fn cover_state_without_holes(&mut self, state: StateHash) -> bool {
+        self.remove_hints(u64::MAX, state)
+    }
+
+    fn remove_hints(&mut self, entries: u64, state: StateHash) -> bool {
+        self.hints.remove_held(entries, state) | self.handshakes.remove_held(entries, state)
     }
 
     /// Covers a checkpoint whose tips are held, unless its signer has lost this node's trust since.

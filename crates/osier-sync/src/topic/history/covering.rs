@@ -148,7 +148,12 @@ impl History {
     /// Called whenever the local state changes, since the next commit may change it again.
     pub(crate) fn cover_by_state(&mut self, base: &mut Base) {
         let Summary { set, state, .. } = base.commits.held().summary;
-        if base.commits.is_whole() && self.ledger.cover_state(set, state) {
+        if !base.commits.is_whole() {
+            return;
+        }
+        let had_hint =
+            base.commits.held().holes == 0 && self.ledger.cover_state_without_holes(state);
+        if self.ledger.cover_state(set, state) || had_hint {
             base.facts_changed.set();
         }
     }
