@@ -41,12 +41,12 @@ use crate::{
     intake::Intake,
     liveness::Moved,
     message::{Alive, Hello, HelloAck, Message, Mode, Phase, Received, Refuse, Verdict},
-    output::{ClientEnd, SessionOutput},
+    output::{ClientEnd, SessionOutput, Started},
     peer_address::PeerAddress,
     proof,
     replay::{ReplayNext, ReplayStep, Survey},
     session::{Interruption, Session},
-    version::{CAPABILITY_ALL_TIPS, SUPPORTED},
+    version::{CAPABILITY_ALL_TIPS, SUPPORTED, WIRE_VERSION_2},
     window,
 };
 
@@ -132,6 +132,8 @@ pub struct ClientSession {
     replay: Option<ReplayStep>,
     survey: Option<Box<Survey>>,
     state: ClientState,
+    /// What `HelloAck` has said, while the checkpoints that follow it are still due.
+    held_start: Option<Started>,
     channel: Channel,
 }
 
@@ -222,6 +224,7 @@ impl ClientSession {
             replay,
             survey: None,
             state: ClientState::Asked,
+            held_start: None,
             channel: Channel::new(now),
         };
         session.channel.send(Message::Hello(hello), now);
@@ -280,6 +283,9 @@ impl ClientSession {
     }
 
     fn on_message(&mut self, message: Message, now: Instant) -> Result<(), Fault> {
+        if let Some(started) = self.held_start.take() {
+            self.channel.push(SessionOutput::Started(started));
+        }
         if self.on_replay_message(&message, now)? {
             return Ok(());
         }
@@ -328,7 +334,13 @@ impl ClientSession {
         self.channel.send_checkpoints(checkpoints, ack.version, now);
         let peers = std::mem::take(&mut self.config.peers);
         self.channel.send_peers(peers, ack.version, now);
-        self.channel.push(SessionOutput::Started((&ack).into()));
+        // Only a checkpoint outlasts a rollback of the provider. A summary that was reported without
+        // one would tell the application of entries that could then vanish unnoticed (`SES-23`).
+        if ack.version > WIRE_VERSION_2 {
+            self.held_start = Some((&ack).into());
+        } else {
+            self.channel.push(SessionOutput::Started((&ack).into()));
+        }
         let floor = ack.window.map(|window| window.floor);
         // A comparison keeps its snapshot, so each further commit would only add to the file.
         let is_paced = matches!(ack.mode, Mode::Empty | Mode::Resume)

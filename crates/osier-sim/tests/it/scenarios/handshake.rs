@@ -4,7 +4,7 @@ use osier_core::Role;
 use osier_roster::Change;
 use osier_sim::{Action, MS, NodeSpec, Person, SEC};
 
-use super::support::{joined_through, no_violation, running, sessions_begun, tuned, write};
+use super::support::{joined_through, no_violation, running, sessions_begun, tuned, world, write};
 
 /// `CMP-223`. The restored archive has fewer entries than its earlier store, and one that nobody else has.
 #[test]
@@ -131,6 +131,31 @@ fn entries_that_an_archive_took_while_it_dialled_are_missed_after_its_rollback()
     world.run_for(60 * SEC);
     no_violation(&world);
     assert_eq!(world.stored_count(member, 0), 200);
+    assert_eq!(world.state(member, 0).unwrap().synced, None);
+    assert!(world.detail(archive, 0).unwrap().is_recovering);
+}
+
+/// `SES-23`. The link is so slow that it can break between the archive's summary and its checkpoint.
+#[test]
+fn a_member_that_has_reported_a_session_notices_the_rollback_of_its_entries() {
+    let (archive, member) = (0, 1);
+    let mut world = world(vec![NodeSpec::archive(), NodeSpec::peer()]);
+    world.start(archive);
+    write(&mut world, archive, 1);
+    world.act(&Action::BackUp { node: archive });
+    write(&mut world, archive, 3);
+
+    world.drop_gossip(member, true);
+    world.limit_downlink(member, 1);
+    world.start(member);
+    assert!(world.run_while(20 * SEC, |world| sessions_begun(world, member, 0) == 0));
+    world.disconnect(archive, member);
+    world.crash(archive);
+    world.roll_back(archive);
+    world.start(archive);
+    world.run_for(60 * SEC);
+    no_violation(&world);
+    assert_eq!(world.stored_count(member, 0), 1);
     assert_eq!(world.state(member, 0).unwrap().synced, None);
     assert!(world.detail(archive, 0).unwrap().is_recovering);
 }

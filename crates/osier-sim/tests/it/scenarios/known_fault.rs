@@ -1,11 +1,11 @@
 //! Each test asserts a result that is wrong, and names the [`osier_sim::Exemption`] that hides it from the seeds, if a
 //! check would see it. A fix changes the assertion, and deletes the exemption.
 
-use osier_core::{Coverage, Role};
+use osier_core::Role;
 use osier_session::ReadMark;
-use osier_sim::{Action, Knobs, NodeSpec, Person, SEC, World};
+use osier_sim::{Knobs, NodeSpec, Person, SEC, World};
 
-use super::support::{running, sessions_begun, world, write};
+use super::support::{running, write};
 
 const SERVER: usize = 0;
 const MEMBER: usize = 1;
@@ -66,27 +66,4 @@ fn own_messages_become_unread_when_they_are_offloaded() {
     assert_eq!(proven_count(&mut world, MEMBER), 40);
     world.upload(SERVER);
     assert!(proven_count(&mut world, MEMBER) > 40);
-}
-
-/// No exemption, so a rare seed fails this way. The member has seen a summary with the lost entries, but no checkpoint, and
-/// a summary does not outlast a rollback (`CMP-223`).
-#[test]
-fn a_rollback_between_a_summary_and_its_checkpoint_goes_unnoticed() {
-    let mut world = world(vec![NodeSpec::archive(), NodeSpec::peer()]);
-    world.start(SERVER);
-    write(&mut world, SERVER, 1);
-    world.act(&Action::BackUp { node: SERVER });
-    write(&mut world, SERVER, 3);
-
-    world.drop_gossip(MEMBER, true);
-    world.limit_downlink(MEMBER, 1);
-    world.start(MEMBER);
-    assert!(world.run_while(20 * SEC, |world| sessions_begun(world, MEMBER, 0) == 0));
-    world.disconnect(SERVER, MEMBER);
-    world.crash(SERVER);
-    world.roll_back(SERVER);
-    world.start(SERVER);
-    world.run_for(60 * SEC);
-    let synced = world.state(MEMBER, 0).unwrap().synced.unwrap();
-    assert_eq!((synced.coverage, synced.entries), (Coverage::Complete, 1));
 }
