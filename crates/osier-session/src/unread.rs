@@ -47,6 +47,14 @@ pub struct UnreadCount {
     pub is_by_date: bool,
 }
 
+impl UnreadCount {
+    /// Of several answers, the greatest by this stands. Even a count by date can, because the provider that counts
+    /// by position may lag.
+    pub const fn precedence(&self) -> (u32, bool, bool) {
+        (self.count, !self.is_by_date, self.has_more)
+    }
+}
+
 #[deny(missing_docs)]
 impl ReadMark {
     /// Before the first message.

@@ -58,8 +58,6 @@ pub enum Exemption {
     AccessInTransit,
 
     // Known faults. Each has a scenario in `tests/it/scenarios/known_fault.rs`, which its fix must change.
-    /// While archives differ, a count is that of one of them, and not that of all that they have.
-    OneArchivesCount,
     /// Among the values that a page leaves out, those of one member's devices are counted separately.
     DevicesCounted,
     /// An offloaded message has no author, so its own author counts it as unread.

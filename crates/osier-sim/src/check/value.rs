@@ -45,6 +45,8 @@ pub(crate) struct ValueLog<'r> {
     records: Vec<(EntryHash, NodeId)>,
     /// The values of which some copy has no content.
     emptied: Vec<EntryHash>,
+    /// The entries whose content an archive has yet to get. It counts them (`VAL-6`).
+    withheld: BTreeSet<EntryHash>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -67,6 +69,7 @@ impl<'r> ValueLog<'r> {
             values: BTreeMap::new(),
             records: Vec::new(),
             emptied: Vec::new(),
+            withheld: BTreeSet::new(),
         };
         for entry in entries {
             if let Some(record) = Retraction::of(entry) {
@@ -81,6 +84,10 @@ impl<'r> ValueLog<'r> {
             }
         }
         log
+    }
+
+    pub(crate) fn with_withheld(self, withheld: BTreeSet<EntryHash>) -> Self {
+        Self { withheld, ..self }
     }
 
     /// Whether a record retracts this value, or the message that it is about.
@@ -184,18 +191,23 @@ impl<'r> ValueLog<'r> {
         wrong
     }
 
-    /// The values that are set, of each device.
-    pub(crate) fn standing(&self, subject: SubjectId) -> impl Iterator<Item = &Verified<Entry>> {
-        self.latest(subject)
-            .into_values()
-            .filter(|entry| self.is_set(entry))
+    /// The values that are set, of each device, also if their content is withheld.
+    pub(crate) fn counted(&self, subject: SubjectId) -> impl Iterator<Item = &Verified<Entry>> {
+        self.latest(subject).into_values().filter(|entry| {
+            let is_withheld = self.withheld.contains(&entry.hash())
+                && Label::of(entry).is_some_and(|label| label.is_set)
+                && !self.retracts(entry);
+            self.is_set(entry) || is_withheld
+        })
     }
 
     pub(crate) fn count(&self, subject: SubjectId) -> u64 {
-        let standing = self.standing(subject);
-        let keys: BTreeSet<_> = standing
-            .map(|entry| (self.authorship.person(entry.signer()), key_of(entry)))
-            .collect();
+        let mut keys = BTreeSet::new();
+        for entry in self.counted(subject) {
+            // Without its content, a value has no key that could equal another's.
+            let key = key_of(entry).ok_or(entry.hash());
+            keys.insert((self.authorship.person(entry.signer()), key));
+        }
         keys.len() as u64
     }
 }

@@ -84,15 +84,12 @@ impl World {
             TimelineVerdict::Proven { began: None, .. } => vec![node],
             _ => self.honest_archives_present(&self.state(node, count.topic)?, &shown.away),
         };
-        let unread: Vec<_> = sources
+        let unread: BTreeSet<EntryHash> = sources
             .iter()
-            .map(|source| self.unread_at(*source, node, count))
+            .flat_map(|source| self.unread_at(*source, node, count))
             .collect();
-        let least = unread.iter().flatten().collect::<BTreeSet<_>>().len();
-        let is_of_one = unread.iter().any(|of_one| of_one.len() <= counted);
-        let is_right =
-            counted >= least || is_of_one && self.checks.excuses(Exemption::OneArchivesCount);
-        (!is_right).then(|| format!("n{sources:?} have {least}"))
+        let least = unread.len();
+        (counted < least).then(|| format!("n{sources:?} have {least}"))
     }
 
     fn unread_at(&self, source: NodeIndex, reader: NodeIndex, count: &Count) -> Vec<EntryHash> {

@@ -177,7 +177,8 @@ impl World {
         let authorship = self.authorship(reader.node, reader.topic);
         let mut counted = entries.clone();
         counted.retain(|entry| !self.is_revoked_at_a_provider(reader, entry));
-        let required = ValueLog::of(authorship, counted.iter());
+        let withheld = self.withheld_at(sources, reader.topic);
+        let required = ValueLog::of(authorship, counted.iter()).with_withheld(withheld.clone());
         entries.extend(self.trusted_providers(reader).iter().flat_map(log_of));
         let is_subscribed = reader
             .state
@@ -187,25 +188,12 @@ impl World {
         entries.extend(log_of(&reader.node).filter(|entry| {
             !is_subscribed || entry.signer() == me || entry.header().kind() == Kind::RETRACTION
         }));
-        let allowed = ValueLog::of(authorship, entries.iter());
+        let allowed = ValueLog::of(authorship, entries.iter()).with_withheld(withheld);
         let mut wrong = Vec::new();
         for (subject, values) in subjects {
             let mut found = required.refutes(&allowed, subject, values);
-
-            let counts = sources.iter().map(|source| {
-                let log: Vec<_> = log_of(source).collect();
-                ValueLog::of(authorship, log.iter()).count(subject)
-            });
-            if values.has_more()
-                && counts.collect::<BTreeSet<u64>>() != [required.count(subject)].into()
-            {
-                found.retain(|wrong| {
-                    !matches!(wrong, WrongValue::Miscounts(..))
-                        || !self.checks.excuses(Exemption::OneArchivesCount)
-                });
-            }
             let counts_devices = values.has_more()
-                && (required.count(subject)..=required.standing(subject).count() as u64)
+                && (required.count(subject)..=required.counted(subject).count() as u64)
                     .contains(&values.count);
             found.retain(|wrong| {
                 !(matches!(wrong, WrongValue::Miscounts(..))
@@ -215,6 +203,22 @@ impl World {
             wrong.extend(found);
         }
         wrong
+    }
+
+    /// The entries whose text has never reached one of these nodes, as after it has lost the record of a retraction.
+    fn withheld_at(&self, nodes: &[NodeIndex], topic: TopicId) -> BTreeSet<EntryHash> {
+        let mut withheld = BTreeSet::new();
+        for node in nodes {
+            let view = self.nodes[*node].storage.view(topic);
+            let missing = view.missing_text_after(Lsn::START, usize::MAX);
+            withheld.extend(
+                missing
+                    .expect("memory can be read")
+                    .into_iter()
+                    .map(|(_, hash)| hash),
+            );
+        }
+        withheld
     }
 
     /// As a node's disk has it.

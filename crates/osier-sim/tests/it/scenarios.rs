@@ -11,6 +11,7 @@ mod complete;
 mod conservation;
 mod conversation;
 mod copies;
+mod count;
 mod derived;
 mod freshness;
 mod grant;

@@ -326,7 +326,6 @@ impl Composer {
         Ok(())
     }
 
-    /// The greatest count wins, even one by date: the provider that can count by position may lag (`VAL-12`).
     fn count(
         &self,
         view: &dyn View,
@@ -334,7 +333,7 @@ impl Composer {
         query: &UnreadQuery,
     ) -> Result<UnreadCount, ViewError> {
         let counts = state.iter().flat_map(|state| &state.unread);
-        match counts.max_by_key(|found| (found.count, !found.is_by_date, found.has_more)) {
+        match counts.max_by_key(|found| found.precedence()) {
             Some(found) => Ok(*found),
             None => query.count(view, state.and_then(|state| state.own_log), self.me),
         }

@@ -3,6 +3,7 @@
 //! It owns the timelines, and what each provider has sent for them. An excerpt is never evidence for the whole topic.
 
 mod ask;
+mod counts;
 pub(super) mod evidence;
 mod inquiry;
 mod subscribe;
@@ -32,6 +33,7 @@ use crate::{
         peers::peer::Peer,
         subscriptions::Upkeep,
         timelines::{
+            counts::Disagreement,
             evidence::RangeEvidence,
             inquiry::Inquiry,
             values::{Urgency, ValueEvidence},
@@ -63,6 +65,7 @@ pub(crate) struct Timeline {
     unproven_since: Instant,
     /// When each of the [`Wanted::unfetched`] messages was first shown.
     unfetched_since: BTreeMap<Mark, Instant>,
+    disagreement: Option<Disagreement>,
 }
 
 impl Timeline {
@@ -211,6 +214,7 @@ impl Timelines {
             reported: None,
             unproven_since: cx.now,
             unfetched_since: BTreeMap::new(),
+            disagreement: None,
         });
         let earlier = std::mem::take(&mut timeline.unfetched_since);
         for mark in wanted.unfetched.keys() {
@@ -251,6 +255,7 @@ impl Timelines {
             }
             deadlines.extend(timeline.inquiries.values().filter_map(Inquiry::deadline));
             deadlines.extend(timeline.evidence().filter_map(RangeEvidence::expires_at));
+            deadlines.extend(timeline.disagreement.as_ref().map(Disagreement::fails_at));
             let values = timeline.inquiries.values().filter_map(Inquiry::values);
             deadlines.extend(values.flat_map(ValueEvidence::ask_times));
             if timeline.reported.as_ref() != Some(&state) {
@@ -275,6 +280,7 @@ impl Timelines {
         cx: &mut Context<'_>,
     ) -> TimelineState {
         let clock_lag = clock_lag(base, timeline);
+        let earlier_disagreement = timeline.disagreement.take();
         // A cache has entries that no archive counts, and may be trimmed at any time.
         let verdict = if let Some(verdict) = base.authority.verdict_of_roster() {
             timeline.cancel_requests(cx);
@@ -293,9 +299,14 @@ impl Timelines {
             let horizon = horizon(cx.wall, clock_lag);
             self.expire_excerpts(base, completion, timeline, horizon, cx);
             timeline.expect_values(cx.now);
+            timeline.disagreement =
+                counts::compare(timeline, earlier_disagreement.as_ref(), cx.now);
             let verdict = verdict::timeline_verdict(base, completion, timeline, horizon, cx);
             self.ask_for_excerpts(base, completion, timeline, &verdict, horizon, cx);
-            verdict
+            match &timeline.disagreement {
+                Some(disagreement) => disagreement.limit(verdict, timeline.was_proven(), cx.now),
+                None => verdict,
+            }
         };
         let verdict = limit_by_doubt(base, verdict);
         let is_subscribed = matches!(verdict, TimelineVerdict::Proven { began: Some(_), .. })

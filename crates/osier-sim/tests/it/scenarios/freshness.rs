@@ -93,7 +93,8 @@ fn an_update_that_leaves_a_value_in_doubt_begins_no_proof() {
     world.run_for(3 * SEC);
     world.partition(&[ARCHIVE], &[READER]);
     world.disconnect(ARCHIVE, READER);
-    world.run_for(2 * SEC);
+    // Any longer, and the reader's next refresh may hand the value to the owner.
+    world.run_for(200 * MS);
     assert!(world.screen(view).unproven.is_some());
 
     // The owner gets it too. Its update arrives before the answer to any new request.

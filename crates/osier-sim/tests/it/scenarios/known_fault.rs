@@ -1,7 +1,6 @@
-//! Each test asserts a result that is wrong, and names the [`osier_sim::Exemption`] that hides it from the seeds, if a
-//! check would see it. A fix changes the assertion, and deletes the exemption.
+//! Each test asserts a result that is wrong, and names the [`osier_sim::Exemption`] that hides it from the seeds. A fix
+//! changes the assertion, and deletes the exemption.
 
-use osier_core::Role;
 use osier_session::ReadMark;
 use osier_sim::{Knobs, NodeSpec, Person, SEC, World};
 
@@ -9,7 +8,6 @@ use super::support::{running, write};
 
 const SERVER: usize = 0;
 const MEMBER: usize = 1;
-const OTHER: usize = 2;
 
 fn offloading(knobs: &mut Knobs) {
     knobs.buckets = 1;
@@ -22,19 +20,6 @@ fn proven_count(world: &mut World, node: usize) -> u32 {
     let shown = world.screen(view);
     assert_eq!(shown.unproven, None);
     shown.unread.count
-}
-
-/// `OneArchivesCount`. It should be 305, or not proven.
-#[test]
-fn archives_that_have_lost_each_other_prove_a_count_that_is_too_low() {
-    let light = NodeSpec::light(100).trusting(OTHER, 100, Role::Archive);
-    let mut world = running(&[light, NodeSpec::archive()], |_| {});
-    write(&mut world, SERVER, 300);
-    world.run_for(30 * SEC);
-    world.partition(&[SERVER], &[OTHER]);
-    write(&mut world, SERVER, 3);
-    write(&mut world, OTHER, 2);
-    assert_eq!(proven_count(&mut world, MEMBER), 303);
 }
 
 /// `DevicesCounted`. The member has one value.

@@ -495,10 +495,8 @@ fn a_count_by_position_does_not_hide_the_messages_of_another_archive() {
     let count = world.open_unread(LIGHT, 0, mark);
     world.run_for(SEC);
     let shown = world.screen(count);
-    assert_eq!(
-        (shown.unproven, shown.unread.count, shown.unread.is_by_date),
-        (None, 3, true)
-    );
+    assert_eq!((shown.unread.count, shown.unread.is_by_date), (3, true));
+    assert!(shown.unproven.is_some());
 }
 
 /// `VAL-9`: the entry that clears the reaction is too old for the voter's store, and for the archive's page.

@@ -176,7 +176,7 @@ impl ValueEvidence {
         }
     }
 
-    fn doubt(&mut self, subject: SubjectId, now: Instant) {
+    pub(super) fn doubt(&mut self, subject: SubjectId, now: Instant) {
         let set = self.subjects.sets.get(&subject);
         self.doubts.entry(subject).or_insert(DoubtedSubject {
             author: set.and_then(|set| set.message_author),
