@@ -57,6 +57,8 @@ pub(crate) struct Base {
     rule: Rule,
     screens: Screens,
     named_buckets: NamedBuckets,
+    /// Whether this node is set to upload. After the loss of its disk, nothing may name its bucket.
+    uploads: bool,
     /// When the node last woke up. Sessions that began earlier do not show who is in reach.
     awake_since: Instant,
     /// During shutdown no session starts, and no peer is blamed for one that ends.
@@ -144,6 +146,7 @@ impl Base {
             rule: setup.rule,
             screens: Screens::None,
             named_buckets: NamedBuckets::None,
+            uploads: setup.own_bucket.is_some(),
             awake_since: Instant::START,
             is_stopping: false,
             denied: VecDeque::new(),

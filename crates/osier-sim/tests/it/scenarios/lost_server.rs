@@ -7,9 +7,9 @@ use osier_core::{EntryHash, MemberId, Role, Timestamp};
 use osier_roster::{Change, Grant, Halt, NewTopic, Readers, Roster, Writers};
 use osier_session::Lsn;
 use osier_sim::{Action, Knobs, NodeSpec, Person, SEC, World};
-use osier_status::NextStep;
+use osier_status::{NextStep, TopicPhase};
 
-use super::support::{entries, no_violation, running, write};
+use super::support::{entries, no_violation, phase, running, tuned, write};
 
 /// It is also the owner's first device.
 const SERVER: usize = 0;
@@ -619,4 +619,31 @@ fn a_handover_is_not_over_before_the_old_roster_has_arrived() {
             .retracted
             .contains(&message)
     );
+}
+
+/// `TIE-1`. The member has the roster, but no checkpoint from which the server could learn that it has uploaded.
+#[test]
+fn a_wiped_server_that_offloads_is_an_archive_again_and_gets_its_history_back() {
+    let mut world = tuned(vec![NodeSpec::archive(), NodeSpec::peer()], |knobs| {
+        knobs.closed = 1;
+        knobs.buckets = 1;
+        knobs.offloads = 2;
+    });
+    world.start(SERVER);
+    write(&mut world, SERVER, 5);
+    world.upload(SERVER);
+    world.crash(SERVER);
+    world.wipe(SERVER);
+
+    world.start(SERVER);
+    bring_back(&mut world, AUTHOR);
+    assert!(world.replace_server(SERVER, SERVER));
+    world.run_for(30 * SEC);
+    world.upload(SERVER);
+    world.run_for(90 * SEC);
+    no_violation(&world);
+    for node in [SERVER, AUTHOR] {
+        let synced = world.state(node, 0).unwrap().synced;
+        assert_eq!(synced.map(|synced| synced.entries), Some(5), "n{node}");
+    }
 }

@@ -56,7 +56,9 @@ impl Base {
         match self.role {
             Role::Archive => true,
             Role::Replay => {
-                self.authority.is_archive(self.me) && self.named_buckets == NamedBuckets::Own
+                let offloads = self.named_buckets == NamedBuckets::Own
+                    || self.uploads && self.commits.is_whole();
+                self.authority.is_archive(self.me) && offloads
             }
             Role::Peer => false,
         }
