@@ -647,3 +647,22 @@ fn a_wiped_server_that_offloads_is_an_archive_again_and_gets_its_history_back() 
         assert_eq!(synced.map(|synced| synced.entries), Some(5), "n{node}");
     }
 }
+
+/// `STO-212`. The copy is from before the space moved there, and no entry shows that anything has happened since.
+#[test]
+fn a_new_server_that_is_put_back_completes_its_empty_topics_by_itself() {
+    let host = NodeSpec {
+        person: Person::Nobody,
+        ..NodeSpec::archive()
+    };
+    let new_server = 1;
+    let mut world = running(&[host], |knobs| knobs.closed = 1);
+    world.act(&Action::BackUp { node: new_server });
+    world.move_space(SERVER, new_server);
+    world.run_for(30 * SEC);
+    assert_eq!(world.sequencer(), Some(new_server));
+    world.stop(new_server);
+    world.roll_back(new_server);
+    bring_back(&mut world, new_server);
+    assert!(world.state(new_server, 0).unwrap().synced.is_some());
+}

@@ -59,9 +59,9 @@ impl Completion {
                 .invalidate(Invalidation::Obsolete);
         }
         // With nobody new to wait for, a report that is due must not be put off (`POL-17`).
-        if unmet.iter().any(|node| base.authority.admits(*node))
-            || no_provider_at(self.waiting_since) <= cx.now
-        {
+        let is_new =
+            |node: &NodeId| base.authority.admits(*node) && base.peers[node].session().is_none();
+        if unmet.iter().any(is_new) || no_provider_at(self.waiting_since) <= cx.now {
             self.waiting_since = cx.now;
         }
         self.history.begin_recovery(unmet);
@@ -88,16 +88,20 @@ impl Completion {
         }
         self.history.watch_for_duplicate(checkpoint, cx);
         if is_this_store {
-            if self.history.ledger().holds(heard) {
+            // The copy may date from before the store was first complete, and no other archive can confirm it again.
+            let was_complete = checkpoint.currency != Currency::Partial
+                && base.commits.is_whole()
+                && base.is_only_archive();
+            // Without new entries since the copy, only this shows the rollback.
+            let has_forgotten_that = was_complete
+                && !self.history.completeness().has_everything
+                && self.history.is_of_unknown_run(checkpoint);
+            if self.history.ledger().holds(heard) && !has_forgotten_that {
                 // Nothing was lost.
                 return self.history.supersede(checkpoint);
             }
-            // The copy may date from before the store was first complete, and no other archive can confirm it again.
             // The ledger accounts for the difference, as after any rollback (`CMP-222`).
-            if checkpoint.currency != Currency::Partial
-                && base.commits.is_whole()
-                && base.is_only_archive()
-            {
+            if was_complete {
                 self.history.set_has_everything(true);
             }
             self.renew_store(base, cx);
@@ -206,8 +210,13 @@ impl Completion {
 #[cfg(test)]
 mod tests {
     use osier_core::Writing;
+    use osier_session::Lsn;
 
-    use crate::fixture::{Fixture, OWNER};
+    use crate::{
+        fixture::{Fixture, MEMBER, OWNER, at, node},
+        input::SessionKey,
+        topic::peers::session::SessionStart,
+    };
 
     #[test]
     fn an_archive_that_has_lost_entries_neither_vouches_nor_writes() {
@@ -219,5 +228,31 @@ mod tests {
         let history = &completion.history;
         assert!(!history.vouches_for_itself(&base) && history.holds_writes());
         assert_ne!(history.ledger().store(), store);
+    }
+
+    /// `POL-17`.
+    #[test]
+    fn a_recovery_prolongs_the_wait_only_for_a_member_that_is_not_being_asked() {
+        for (is_asked, since) in [(false, at(4)), (true, at(1))] {
+            let mut fixture = Fixture::new(OWNER, Writing::Open);
+            fixture.setup.ticket = fixture.setup.ticket.with_address(node(MEMBER), "sim:1");
+            let (mut base, mut completion) = fixture.parts();
+            if is_asked {
+                let start = SessionStart {
+                    key: SessionKey(1),
+                    verifies: false,
+                    with_token: false,
+                    text_after: Lsn::START,
+                    own: None,
+                    state: base.commits.held().summary.state,
+                    replay: None,
+                };
+                base.peer_mut(node(MEMBER), at(1))
+                    .begin_session(start, at(1), fixture.now.wall);
+            }
+            fixture.now.at = at(4);
+            completion.begin_recovery(&mut base, &mut fixture.cx());
+            assert_eq!(completion.waiting_since(), since);
+        }
     }
 }

@@ -123,18 +123,20 @@ impl History {
         self.run.was_replaced = true;
     }
 
+    /// Whether an own checkpoint comes from a run that the disk has no record of: one that was rolled back, ran from a
+    /// copy, or crashed before it could store its ledger.
+    pub(crate) fn is_of_unknown_run(&self, checkpoint: &Checkpoint) -> bool {
+        // The runs that this disk remembers stayed at or below `earlier_sequence`.
+        checkpoint.store != self.ledger.store()
+            || checkpoint.version.sequence > self.run.earlier_sequence
+    }
+
     /// Looks whether an own checkpoint of another run comes from a process that is running now.
     pub(crate) fn watch_for_duplicate(&mut self, checkpoint: &Checkpoint, cx: &Context<'_>) {
-        let is_this_store = checkpoint.store == self.ledger.store();
-        // The runs that this disk remembers stayed at or below `earlier_sequence`. A greater number
-        // comes from a run that the disk has no record of: one that was rolled back, ran from a
-        // copy, or crashed before it could store its ledger.
-        let is_unknown_run =
-            !is_this_store || checkpoint.version.sequence > self.run.earlier_sequence;
         // A time far ahead only shows that the clock has been set back since.
         let is_recent = !checkpoint.time.is_far_ahead_of(cx.wall);
         // To a copy of a running node, the original looks like its own earlier run.
-        let is_other_process = is_unknown_run || self.run.was_replaced;
+        let is_other_process = self.is_of_unknown_run(checkpoint) || self.run.was_replaced;
         if is_other_process && checkpoint.time > self.run.started && is_recent {
             self.duplicate_seen = Some(cx.now);
         }
