@@ -529,6 +529,10 @@ impl Buckets {
 }
 
 fn has_active_archive(base: &Base) -> bool {
+    // Such a node asks no archive, and the verdict would wait for a read that never begins.
+    if base.authority.is_superseded() {
+        return false;
+    }
     base.peers.iter().any(|(node, peer)| {
         let outcome = peer.reported_outcome();
         peer.is_reached()

@@ -666,3 +666,30 @@ fn a_new_server_that_is_put_back_completes_its_empty_topics_by_itself() {
     bring_back(&mut world, new_server);
     assert!(world.state(new_server, 0).unwrap().synced.is_some());
 }
+
+/// `POL-17`. It reaches the old server and must not ask it, so that cannot do the work of its bucket.
+#[test]
+fn a_superseded_device_with_a_bucket_reports_that_it_has_failed() {
+    let mut world = club_with(NodeSpec::peer(), |knobs| {
+        (knobs.nodes, knobs.buckets) = (5, 5);
+    });
+    let invite = world.invite(SERVER, None);
+    world.join(NEWCOMER, &invite);
+    world.run_for(10 * SEC);
+    replace(&mut world);
+    world.change_roster(SPARE, removal(&world, AUTHOR));
+    bring_back(&mut world, NEWCOMER);
+    world.stop(SPARE);
+    bring_back(&mut world, SERVER);
+
+    world.stop(NEWCOMER);
+    world.act(&Action::BackUp { node: NEWCOMER });
+    world.restore(NEWCOMER);
+    bring_back(&mut world, NEWCOMER);
+    // At this start the bucket is not due at once, so the old server is reached first.
+    world.stop(NEWCOMER);
+    bring_back(&mut world, NEWCOMER);
+    let halt = world.roster(NEWCOMER).unwrap().halt();
+    assert_eq!(halt, Some(Halt::Superseded));
+    assert_eq!(phase(&world, NEWCOMER), Some(TopicPhase::Failed));
+}
