@@ -28,13 +28,36 @@ use crate::{
 pub(super) fn trim_cache(base: &mut Base, completion: &mut Completion, cx: &mut Context<'_>) {
     // A trusted peer goes on feeding the cache while no archive is in reach.
     let provider = base.home().or_else(|| base.followed().pop());
+    let is_delivered = completion.history.pending_entries(base) == 0
+        && base.authority.write_denial(cx.me).is_none();
     let (Some(provider), Some(light)) = (provider, base.mode.light_mut()) else {
         return;
     };
+    light.cache.release_leftovers(is_delivered);
     let is_lost = |node: &NodeId| base.peers.get(node).is_none_or(|peer| !peer.is_reached());
     light.cache.forget_lost(provider, is_lost, cx);
     if light.cache.is_trim_due(cx) && base.peers.has_room_to_ask(provider, cx.now) {
         sessions::open_quiet(base, completion, provider, cx);
+    }
+}
+
+/// Asks the archives that keep a rejected entry in the cache. One without evidence is asked anyway.
+pub(super) fn ask_about_rejected(
+    base: &mut Base,
+    completion: &mut Completion,
+    cx: &mut Context<'_>,
+) {
+    let Some(light) = base.mode.light_mut() else {
+        return;
+    };
+    for archive in light.cache.yet_to_judge() {
+        let has_evidence = base.peers.is_drained(archive) && base.authority.is_archive(archive);
+        if has_evidence
+            && !base.commits.is_editing_cache()
+            && base.peers.has_room_to_ask(archive, cx.now)
+        {
+            sessions::open_quiet(base, completion, archive, cx);
+        }
     }
 }
 
@@ -60,9 +83,6 @@ pub(crate) fn on_refreshed(
     delivery::confirm_evicted(base, &mut completion.history, node, &refreshed.own_evicted);
     delivery::on_own_rejected(base, &mut completion.history, node, &refreshed.own_rejected);
     let withdrawn = withdrawn(base, node, &refreshed.rejected);
-    let has_leftovers = refreshed.has_leftovers
-        && completion.history.pending_entries(base) == 0
-        && base.authority.write_denial(cx.me).is_none();
     let uncompared =
         (base.commits.entries() + base.commits.entries_in_flight()).saturating_sub(refreshed.held);
     let (Some(light), Some(session)) = (base.mode.light_mut(), base.peers.session_mut(node)) else {
@@ -71,9 +91,12 @@ pub(crate) fn on_refreshed(
     session.begin_commit();
     light.swarm.set_writers(&refreshed.writers);
     if refreshed.is_trimmed {
-        light
-            .cache
-            .on_trimmed(uncompared, refreshed.lacked, has_leftovers, cx.budget);
+        light.cache.on_trimmed(
+            uncompared,
+            refreshed.lacked,
+            refreshed.has_leftovers,
+            cx.budget,
+        );
     }
     if !light.cache.starts_over() {
         let sent: BTreeSet<EntryHash> =

@@ -35,12 +35,13 @@ pub(crate) struct Cache {
     matched: BTreeMap<NodeId, SetSum>,
     /// The cached entries that each provider rejected in its last refresh.
     pub(super) rejected: BTreeMap<NodeId, BTreeSet<EntryHash>>,
+    /// The archives whose last refresh came before another's first rejection of an entry, and may not have seen that.
+    yet_to_judge: BTreeSet<NodeId>,
     /// What has been added since the last refresh that trimmed it.
     grown: CacheSize,
     /// The bytes that were its share then.
     pub(super) share: u64,
-    /// Whether it has own entries that are only waiting for the next refresh to evict them.
-    pub(super) has_leftovers: bool,
+    leftovers: Leftovers,
     /// Whether it may have entries from a lost provider that the others lack.
     owes_handover: bool,
     /// The archives that have confirmed own entries before their logs showed them.
@@ -48,6 +49,15 @@ pub(crate) struct Cache {
     /// Whether the last trim was against a provider that lacked some of the cache.
     was_trim_partial: bool,
     trim_at: Option<Instant>,
+}
+
+/// Own entries below the floor. They can miss a retraction, which only the refresh that evicts them finds (`LGT-18`).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Leftovers {
+    None,
+    /// They may be pending, and would then stay.
+    Pinned,
+    Evictable,
 }
 
 impl Cache {
@@ -60,9 +70,10 @@ impl Cache {
             records,
             matched: BTreeMap::new(),
             rejected: BTreeMap::new(),
+            yet_to_judge: BTreeSet::new(),
             grown: CacheSize::default(),
             share: 0,
-            has_leftovers: false,
+            leftovers: Leftovers::None,
             owes_handover: false,
             recipients: BTreeSet::new(),
             was_trim_partial: false,
@@ -167,8 +178,19 @@ impl Cache {
             bytes: self.grown.bytes.min(uncompared * average_bytes),
         };
         self.share = budget.share(self.demand);
-        self.has_leftovers = has_leftovers;
+        self.leftovers = if has_leftovers {
+            Leftovers::Pinned
+        } else {
+            Leftovers::None
+        };
         self.owes_handover = false;
+    }
+
+    /// Has the own entries below the floor evicted, once none is pending.
+    pub(crate) fn release_leftovers(&mut self, is_delivered: bool) {
+        if self.leftovers == Leftovers::Pinned && is_delivered {
+            self.leftovers = Leftovers::Evictable;
+        }
     }
 
     /// Whether it can take entries while no archive is there to trim it.
@@ -178,7 +200,7 @@ impl Cache {
 
     fn needs_trim(&self, budget: &CacheBudget) -> bool {
         let share = budget.share(self.demand);
-        self.has_leftovers
+        self.leftovers == Leftovers::Evictable
             || self.owes_handover
             || self.grown.entries > self.entries / CACHE_GROWTH_SHARE
             || self.grown.bytes > share / CACHE_GROWTH_SHARE
@@ -230,6 +252,12 @@ impl Cache {
         rejected: &[EntryHash],
         others: &[NodeId],
     ) -> Vec<EntryHash> {
+        // Only news leads to another refresh, or archives that differ would be asked in turn for ever.
+        let is_known = |hash| self.rejected.values().any(|some| some.contains(hash));
+        if !rejected.iter().all(is_known) {
+            self.yet_to_judge.extend(others);
+        }
+        self.yet_to_judge.remove(&provider);
         self.rejected
             .insert(provider, rejected.iter().copied().collect());
         let mut withdrawn = rejected.to_vec();
@@ -246,6 +274,11 @@ impl Cache {
         withdrawn
     }
 
+    /// The archives to refresh at, since a rejected entry stays until they have rejected it too.
+    pub(crate) fn yet_to_judge(&self) -> Vec<NodeId> {
+        self.yet_to_judge.iter().copied().collect()
+    }
+
     pub(crate) const fn is_stored(&self) -> bool {
         self.is_stored
     }
@@ -258,18 +291,50 @@ impl Cache {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture::node;
+
+    fn cache() -> Cache {
+        let setup = LightSetup {
+            demand: Demand::New,
+            is_cache: true,
+        };
+        Cache::new(setup, 32, AccessList::default())
+    }
+
+    /// `LGT-7`.
+    #[test]
+    fn a_new_rejection_has_the_other_archive_asked_once() {
+        let (first, second) = (node(1), node(2));
+        let spam = [EntryHash::from_bytes([7; 32])];
+        let mut cache = cache();
+        assert!(cache.note_rejected(first, &[], &[second]).is_empty());
+        assert!(cache.note_rejected(second, &spam, &[first]).is_empty());
+        assert_eq!(cache.yet_to_judge(), [first]);
+
+        // The first still counts the entry.
+        assert!(cache.note_rejected(first, &[], &[second]).is_empty());
+        assert!(cache.note_rejected(second, &spam, &[first]).is_empty());
+        assert!(cache.yet_to_judge().is_empty());
+        assert_eq!(cache.note_rejected(first, &spam, &[second]), spam);
+        assert!(cache.yet_to_judge().is_empty());
+    }
+
+    /// `LGT-18`.
+    #[test]
+    fn own_entries_below_the_floor_call_for_a_trim_when_they_are_confirmed_later() {
+        let budget = CacheBudget::new(1 << 20);
+        let mut cache = cache();
+        cache.on_trimmed(0, 0, true, &budget);
+        for is_delivered in [false, true] {
+            cache.release_leftovers(is_delivered);
+            assert_eq!(cache.needs_trim(&budget), is_delivered);
+        }
+    }
 
     #[test]
     fn a_trim_against_a_provider_that_is_behind_is_repeated_once() {
         let budget = CacheBudget::new(1 << 20);
-        let mut cache = Cache::new(
-            LightSetup {
-                demand: Demand::New,
-                is_cache: true,
-            },
-            32,
-            AccessList::default(),
-        );
+        let mut cache = cache();
         for is_repeated in [true, false] {
             cache.on_trimmed(0, 30, false, &budget);
             assert_eq!(cache.needs_trim(&budget), is_repeated);
