@@ -37,6 +37,8 @@ pub(crate) struct ReplacedDisk {
     pub(crate) is_accounted_for: bool,
     /// The complete archives that were in sync with it then, and have stayed long enough to notice.
     pub(crate) witnesses: Vec<NodeIndex>,
+    /// Those who had heard only of the node's earlier disks.
+    pub(crate) unknown_to: Vec<Observer>,
 }
 
 #[derive(Debug, Default)]
@@ -141,9 +143,15 @@ impl Departures {
             let can_know = knowledge.is_watching || knowledge.knows_departure;
             *archive == node && archives.contains(observer) && can_know
         });
-        for ((_, archive), knowledge) in &mut self.knowledge {
+        let previous = self.replaced_disks.iter().rfind(|disk| disk.node == node);
+        let in_use_since = previous.map_or(0, |disk| disk.at);
+        let mut unknown_to = Vec::new();
+        for ((observer, archive), knowledge) in &mut self.knowledge {
             if *archive == node && knowledge.is_watching {
                 knowledge.saw_replacement = Some(now);
+            }
+            if *archive == node && knowledge.last_heard < in_use_since {
+                unknown_to.push(*observer);
             }
         }
         self.replaced_disks.push(ReplacedDisk {
@@ -151,6 +159,7 @@ impl Departures {
             at: now,
             is_accounted_for,
             witnesses,
+            unknown_to,
         });
     }
 
@@ -253,6 +262,19 @@ mod tests {
             assert!(!disks[0].is_accounted_for);
             assert_eq!(disks[1].is_accounted_for, !is_overwritten);
         }
+    }
+
+    #[test]
+    fn hearing_of_one_disk_is_not_hearing_of_the_next() {
+        let mut departures = Departures::default();
+        let [absent, informed] = [2, 3].map(|node| (node, topic()));
+        departures.heard(absent, 1, 5);
+        departures.disk_replaced(1, 10, &[0], Vec::new());
+        departures.heard(informed, 1, 15);
+        departures.disk_replaced(1, 20, &[0], Vec::new());
+        let disks = departures.replaced_disks();
+        assert!(disks[0].unknown_to.is_empty());
+        assert_eq!(disks[1].unknown_to, [absent]);
     }
 
     #[test]

@@ -106,10 +106,14 @@ impl Checks {
 
     /// Whether a node may lack an entry because that does not count. An archive can take one before it hears of the cut.
     pub(super) fn is_withdrawn_for(&self, node: NodeIndex, hash: &EntryHash) -> bool {
-        let knows_author = self
-            .rosters
-            .stored(node)
-            .is_some_and(|log| log.roster().author_of(self.known[hash].author).is_some());
+        let EntryInfo { topic, author, .. } = self.known[hash];
+        let knows_author = match self.rosters.stored(node) {
+            Some(log) => log.roster().author_of(author).is_some(),
+            None => self
+                .grants
+                .get(&(node, topic))
+                .is_some_and(|grants| grants.access(author).is_some()),
+        };
         (self.withdrawn.contains(hash) || knows_author && !self.allows(node, hash))
             && self.excuses(Exemption::Withdrawn)
     }

@@ -240,6 +240,7 @@ impl Checks {
             let mut heard = announced.iter();
             claim.archives.contains(&(disk.node, None))
                 && !disk.is_accounted_for
+                && !disk.unknown_to.contains(&(claim.node, claim.topic))
                 && heard.any(|((by, _), at)| *by == disk.node && *at < disk.at)
         });
         let archive = unaccounted?.node;
