@@ -167,9 +167,8 @@ impl Space {
             if !matches!(self.step, Step::Idle) {
                 break;
             }
-            if CAN_SEQUENCE && let Some((to, refusal)) = self.handovers.advance(&mut self.base, sx)
-            {
-                self.commands.refuse(&self.base, to, refusal, &mut sx.cx);
+            if CAN_SEQUENCE {
+                self.advance_handover(sx);
             }
             self.advance_commands(sx);
             if CAN_SEQUENCE {
@@ -186,6 +185,16 @@ impl Space {
         self.dials
             .dial(&mut self.base, &self.commands, &self.chores, sx);
         self.set_timer(&mut sx.cx);
+    }
+
+    fn advance_handover(&mut self, sx: &mut SpaceContext<'_>) {
+        if let Some(key) = self.handovers.expire_resignation(sx.cx.now) {
+            self.dials
+                .close_stream(&mut self.base, &self.commands, key, &mut sx.cx);
+        }
+        if let Some((to, refusal)) = self.handovers.advance(&mut self.base, sx) {
+            self.commands.refuse(&self.base, to, refusal, &mut sx.cx);
+        }
     }
 
     /// The deadlines that have passed wait for the disk, whose answer is an event too.
@@ -571,6 +580,12 @@ impl Space {
                 Sequel::Received(key, self.take_records(key, (records, is_last), staged, cx)?)
             }
             Exchange::Position { position, link } => {
+                if let Some(log) = staged.log().filter(|_| CAN_SEQUENCE)
+                    && let Some(term) = handover::own_term_at(&position, log, cx.me)
+                {
+                    // If the roster refuses it, it counts like any other term that was heard of.
+                    _ = staged.offer(std::slice::from_ref(term));
+                }
                 staged.hear_of(position.terms());
                 Sequel::Position(key, position, link)
             }

@@ -3,10 +3,13 @@
 //! The old one has confirmed entries, and the new one's cuts must keep them. So the old one *resigns*: it takes no
 //! more entries and requests. The new one then drains it, and only then signs the term.
 //!
+//! The old one stores that record first, so it alone decides between the term and the end of its resignation. If the new one
+//! stored it first and then went away, the old one would go on, and the term would later drop what it had recorded.
+//!
 //! It owns the takeover or the resignation. A node is in at most one of them, and each has a deadline.
 
 use osier_core::{Instant, NodeId};
-use osier_roster::{Exchange, Handover, Refusal, Submission, Term};
+use osier_roster::{Exchange, Log, Position, Record, Refusal, Sequenced, Term};
 
 use crate::{
     context::Context,
@@ -15,7 +18,7 @@ use crate::{
     space::{
         base::SpaceBase,
         context::{SpaceContext, sequencer},
-        inbox::{Item, Preparation, Submitter},
+        inbox::Submitter,
     },
     topic::{Topic, authority::roster::Freeze, closed::Directive},
 };
@@ -46,8 +49,9 @@ enum TakeoverStage {
 /// The old sequencer's side.
 #[derive(Debug)]
 struct Resignation {
-    /// The stream that waits for the answer.
-    unanswered: Option<SessionKey>,
+    /// The term's record comes in the stream that has asked.
+    stream: SessionKey,
+    is_answered: bool,
     until: Instant,
 }
 
@@ -83,15 +87,32 @@ impl Handovers {
         if stream.peer() != term.draft().sequencer.node {
             return;
         }
+        let is_promised = self
+            .resignation
+            .as_ref()
+            .is_some_and(|earlier| earlier.stream != key && base.streams.contains(earlier.stream));
         match sequencer(log, cx).check_resignation(term) {
+            Ok(()) if is_promised => {
+                let answer = Exchange::Resigned(Err(Refusal::Busy));
+                base.streams.send(key, answer, cx);
+            }
             Ok(()) => {
                 self.resignation = Some(Resignation {
-                    unanswered: Some(key),
+                    stream: key,
+                    is_answered: false,
                     until: cx.now.after(RESIGNATION_LASTS),
                 });
             }
             Err(refusal) => base.streams.send(key, Exchange::Resigned(Err(refusal)), cx),
         }
+    }
+
+    /// Ends a resignation that no term has followed. Returns its stream, which must be closed before the term can still come.
+    pub(super) fn expire_resignation(&mut self, now: Instant) -> Option<SessionKey> {
+        let expired = self
+            .resignation
+            .take_if(|resignation| resignation.until <= now)?;
+        Some(expired.stream)
     }
 
     /// Runs while no change is under way. Returns the refusal of a takeover that has failed.
@@ -101,9 +122,7 @@ impl Handovers {
         sx: &mut SpaceContext<'_>,
     ) -> Option<(Submitter, Refusal)> {
         let old = base.log()?.roster().sequencer();
-        let now = sx.cx.now;
-        self.resignation
-            .take_if(|resignation| resignation.until <= now || old != sx.cx.me);
+        self.resignation.take_if(|_| old != sx.cx.me);
         self.refuse_while_recovering(base, sx);
         if self.resignation.is_some() {
             base.set_freeze(
@@ -115,24 +134,18 @@ impl Handovers {
             );
         }
         if let Some(resignation) = &mut self.resignation
-            && resignation.unanswered.is_some()
+            && !resignation.is_answered
             && sx.all_are(base.topics().iter().copied(), Topic::has_settled_freeze)
-            && let Some(key) = resignation.unanswered.take()
         {
+            resignation.is_answered = true;
             base.streams
-                .send(key, Exchange::Resigned(Ok(())), &mut sx.cx);
+                .send(resignation.stream, Exchange::Resigned(Ok(())), &mut sx.cx);
         }
         let mut takeover = self.takeover.take()?;
         match advance_takeover(base, &mut takeover, old, sx) {
             Ok(false) => self.takeover = Some(takeover),
-            Ok(true) => {
-                let submission = Box::new(Submission::Term(takeover.term, Handover::Drained));
-                base.inbox.push_back(Item::Submission(
-                    takeover.from,
-                    submission,
-                    Preparation::Drained,
-                ));
-            }
+            // No refusal may follow: the term can take effect even if this node hears no more of it.
+            Ok(true) => {}
             Err(refusal) => return Some((takeover.from, refusal)),
         }
         None
@@ -140,10 +153,11 @@ impl Handovers {
 
     /// Only this node knows that it has lost entries. Its successor would report "complete" without them, and no loss.
     fn refuse_while_recovering(&mut self, base: &mut SpaceBase, sx: &mut SpaceContext<'_>) {
-        let Some(key) = self
-            .resignation
-            .as_ref()
-            .and_then(|resignation| resignation.unanswered)
+        let Some(Resignation {
+            stream: key,
+            is_answered: false,
+            ..
+        }) = self.resignation
         else {
             return;
         };
@@ -180,7 +194,13 @@ impl Handovers {
     }
 }
 
-/// Returns whether the old sequencer is drained.
+/// The term that this node has signed in a takeover, if a peer's position shows that it has taken effect.
+pub(super) fn own_term_at<'p>(position: &'p Position, log: &Log, me: NodeId) -> Option<&'p Record> {
+    let term = position.terms().last()?;
+    (term.signer() == me && term.prev() == Some(log.roster().head())).then_some(term)
+}
+
+/// Returns whether the old sequencer is drained, and has been sent the term's record.
 fn advance_takeover(
     base: &SpaceBase,
     takeover: &mut Takeover,
@@ -215,14 +235,19 @@ fn advance_takeover(
             // A space without topics has no further event to wait for.
             return advance_takeover(base, takeover, old, sx);
         }
-        TakeoverStage::Draining(_, since) => {
-            let listed = base
-                .log()
-                .into_iter()
-                .flat_map(|log| log.roster().topics().keys());
-            return Ok(sx.all_are(listed.copied(), |topic| {
-                topic.has_drained_since(old, *since)
-            }));
+        TakeoverStage::Draining(key, since) => {
+            let log = base.log().ok_or(Refusal::NotHandedOver)?;
+            let listed = log.roster().topics().keys().copied();
+            if sx.all_are(listed, |topic| topic.has_drained_since(old, *since)) {
+                let (Sequenced::New(record) | Sequenced::Known(record)) =
+                    sequencer(log, &sx.cx).begin_term(&takeover.term)?;
+                let message = Exchange::Records {
+                    records: vec![record],
+                    is_last: true,
+                };
+                base.streams.send(*key, message, &mut sx.cx);
+                return Ok(true);
+            }
         }
     }
     Ok(false)

@@ -109,8 +109,6 @@ pub(crate) enum Preparation {
     None,
     /// The chains were read, and their devices are frozen.
     Cuts(Vec<Revision>),
-    /// The former sequencer has resigned, and was drained.
-    Drained,
     /// The owner has sent the side of a fork that its term continues.
     Branch(Vec<Record>),
 }

@@ -89,7 +89,7 @@ fn decide_request(
     let sequencer = sequencer(log, &sx.cx);
     let cuts = match preparation {
         Preparation::Cuts(cuts) => cuts,
-        Preparation::None | Preparation::Drained | Preparation::Branch(_) => Vec::new(),
+        Preparation::None | Preparation::Branch(_) => Vec::new(),
     };
     let cut_of = |topic, device| {
         revision_among(&cuts, (topic, device))
@@ -128,7 +128,6 @@ fn decide_term(
     sx: &SpaceContext<'_>,
 ) -> Result<Decision, Refusal> {
     let sequencer = sequencer(log, &sx.cx);
-    let is_drained = matches!(preparation, Preparation::Drained);
     let mut records = match preparation {
         Preparation::Branch(branch) if handover == Handover::Skipped => {
             sequencer.begin_term_on(branch, term)?
@@ -147,7 +146,6 @@ fn decide_term(
         Handover::Drained if log.roster().sequencer() == sx.cx.me => {
             require_complete([control], sx)?;
         }
-        Handover::Drained if is_drained => {}
         Handover::Drained => {
             // The old sequencer takes no entries meanwhile, so the bulk must be here already.
             if !sx.all_are(topics(), Topic::has_everything) {

@@ -3,10 +3,12 @@
 mod retraction;
 mod theft;
 
+use std::collections::BTreeSet;
+
 use osier_core::{EntryHash, MemberId, Role, Timestamp};
 use osier_roster::{Change, Grant, Halt, NewTopic, Readers, Roster, Writers};
 use osier_session::Lsn;
-use osier_sim::{Action, Knobs, NodeSpec, Person, SEC, World};
+use osier_sim::{Action, Knobs, MS, NodeSpec, Person, SEC, World};
 use osier_status::{NextStep, TopicPhase};
 
 use super::support::{entries, no_violation, phase, running, tuned, write};
@@ -692,4 +694,52 @@ fn a_superseded_device_with_a_bucket_reports_that_it_has_failed() {
     let halt = world.roster(NEWCOMER).unwrap().halt();
     assert_eq!(halt, Some(Halt::Superseded));
     assert_eq!(phase(&world, NEWCOMER), Some(TopicPhase::Failed));
+}
+
+/// `CLO-11`. Whenever the new server stops or is cut off, the move happens everywhere or nowhere.
+#[test]
+fn a_move_that_is_interrupted_drops_no_later_change() {
+    let moving = || {
+        let mut world = club(NodeSpec::peer());
+        world.start(SPARE);
+        world.change_roster(SERVER, Change::SetArchive(world.server(SPARE)));
+        world.run_for(10 * SEC);
+        world.move_space(SERVER, SPARE);
+        world
+    };
+    let mut world = moving();
+    assert!(world.run_while(15 * SEC, |world| {
+        roster(world, SERVER).sequencer() == world.node_id(SERVER)
+    }));
+    let moved_at = world.now();
+
+    let mut sequencers = BTreeSet::new();
+    for (lead_ms, is_stopped) in (0..48).step_by(6).flat_map(|ms| [(ms, true), (ms, false)]) {
+        let mut world = moving();
+        world.run_until(moved_at - lead_ms * MS);
+        world.partition(&[SPARE], &[SERVER, AUTHOR, WITNESS]);
+        if is_stopped {
+            world.stop(SPARE);
+        }
+        world.run_for(20 * SEC);
+        let sequencer = roster(&world, SERVER).sequencer();
+        if sequencer == world.node_id(SERVER) {
+            world.invite(SERVER, None);
+        }
+        if is_stopped {
+            world.start(SPARE);
+        }
+        world.reconnect(&[SPARE], &[SERVER, AUTHOR, WITNESS]);
+        world.run_for(90 * SEC);
+        no_violation(&world);
+        for node in [SERVER, SPARE, AUTHOR] {
+            assert_eq!(roster(&world, node).sequencer(), sequencer, "{lead_ms}");
+        }
+        sequencers.insert(sequencer);
+    }
+    assert_eq!(
+        sequencers.len(),
+        2,
+        "the faults span the moment of the move"
+    );
 }
