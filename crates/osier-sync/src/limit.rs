@@ -364,6 +364,10 @@ pub const SUBSCRIPTIONS_PER_PEER_MAX: usize = CACHES_MAX + 64;
 /// so the entries of a burst share one.
 pub const UPDATE_GAP: Duration = Duration::from_millis(20);
 
+/// An update that is announced this soon after the last has arrived counts as having waited for it. On a slow link, the
+/// announcement itself takes some of this.
+pub const UPDATE_QUEUED_WITHIN: Duration = Duration::from_millis(500);
+
 /// How long a window stays proven once a change is known to be missing from it. The promise is 5 s
 /// (`TML-12`), and the news of the change takes some of that.
 pub const STALE_PROOF_MAX: Duration = Duration::from_secs(3);

@@ -590,7 +590,7 @@ impl Topic {
     ) {
         self.base
             .subscriptions
-            .on_update(node, appended.end.summary.state);
+            .on_update(node, appended.end.summary.state, cx.now);
         let has_room = self.timelines.follow(&mut self.base, node, &appended, cx);
         self.base
             .clock

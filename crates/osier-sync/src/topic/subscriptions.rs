@@ -36,6 +36,10 @@ pub(crate) struct Subscription {
     start: LogPrefix,
     /// Since when an update is known to be on its way.
     awaited_since: Option<Instant>,
+    /// When the latest update was announced.
+    last_announced: Option<Instant>,
+    /// When an update last arrived in full.
+    last_arrived: Instant,
     /// Whether all its entries go into a light node's cache.
     feeds_cache: bool,
     /// What a light node has last asked of it.
@@ -65,6 +69,8 @@ impl Subscription {
             key,
             start,
             awaited_since: Some(since),
+            last_announced: None,
+            last_arrived: since,
             feeds_cache,
             interest,
             state: None,
@@ -104,14 +110,20 @@ impl Subscriptions {
 
     /// The archive has announced an update.
     pub(super) fn await_update(&mut self, archive: NodeId, now: Instant) {
-        if let Some(subscription) = self.by_archive.get_mut(&archive) {
-            subscription.awaited_since.get_or_insert(now);
+        if let Some(subscription) = self.by_archive.get_mut(&archive)
+            && subscription.awaited_since.is_none()
+        {
+            // One that follows at once was queued behind the last, so its changes may be as old as that announcement.
+            let was_queued = now.since(subscription.last_arrived) <= limit::UPDATE_QUEUED_WITHIN;
+            let previous = subscription.last_announced.replace(now);
+            subscription.awaited_since = previous.filter(|_| was_queued).or(Some(now));
         }
     }
 
-    pub(super) fn on_update(&mut self, archive: NodeId, state: StateHash) {
+    pub(super) fn on_update(&mut self, archive: NodeId, state: StateHash, now: Instant) {
         if let Some(subscription) = self.by_archive.get_mut(&archive) {
             subscription.awaited_since = None;
+            subscription.last_arrived = now;
             subscription.state = Some(state);
         }
     }
@@ -202,9 +214,7 @@ mod tests {
     use super::*;
     use crate::fixture::{Fixture, MEMBER, OWNER, at, node};
 
-    #[test]
-    fn an_ended_subscription_is_reported_once_with_the_update_that_it_owed() {
-        let mut fixture = Fixture::new(MEMBER, Writing::Open);
+    fn subscribed_to_owner() -> (Subscriptions, NodeId) {
         let (mut all, archive) = (Subscriptions::default(), node(OWNER));
         let start = LogPrefix {
             store: StoreId::from_bytes([0; 16]),
@@ -216,7 +226,26 @@ mod tests {
             archive,
             Subscription::new(SessionKey(1), start, at(0), false, None),
         );
-        all.on_update(archive, StateHash::empty());
+        all.on_update(archive, StateHash::empty(), at(0));
+        (all, archive)
+    }
+
+    /// `TML-14`. The first of two updates takes two seconds.
+    #[test]
+    fn an_update_that_was_queued_behind_a_slow_one_is_overdue_sooner() {
+        for (announced, overdue) in [(12, 13), (20, 23)] {
+            let (mut all, archive) = subscribed_to_owner();
+            all.await_update(archive, at(10));
+            all.on_update(archive, StateHash::empty(), at(12));
+            all.await_update(archive, at(announced));
+            assert_eq!(all.deadlines().collect::<Vec<_>>(), [at(overdue)]);
+        }
+    }
+
+    #[test]
+    fn an_ended_subscription_is_reported_once_with_the_update_that_it_owed() {
+        let mut fixture = Fixture::new(MEMBER, Writing::Open);
+        let (mut all, archive) = subscribed_to_owner();
         assert!(!all.is_overdue(archive, at(999)));
         all.await_update(archive, at(5));
         assert!(all.is_overdue(archive, at(999)));
