@@ -5,8 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use osier_core::{Away, EntryHash, TopicId};
+use osier_core::{Away, EntryHash, Role, TopicId};
+use osier_policy::Rule;
 use osier_session::{Anchor, Mark, MarkRange};
+use osier_status::TopicState;
 use osier_sync::{
     Authors, Composer, Input, Scope, TimelineId, TimelineState, TimelineVerdict, Wanted,
 };
@@ -218,8 +220,25 @@ impl World {
             lacking: Some(lacking),
             archives: self.archives_in(&state, away),
             about: About::Now { began },
-            votes: self.votes_for(index, &state, away),
+            votes: self.votes_for(index, &state, away) + self.votes_on_windows(index, &state),
         })
+    }
+
+    /// A replay node refuses a cache, whose status then lists it as not connected. It still votes on a window (`POL-216`).
+    fn votes_on_windows(&self, index: NodeIndex, state: &TopicState) -> usize {
+        let counts_votes = matches!(state.rule, Rule::StrictMajority | Rule::Quorum { .. });
+        if !counts_votes || self.nodes[index].spec.light.is_none() {
+            return 0;
+        }
+        let voters = state.providers.iter().filter(|provider| {
+            provider.trusted
+                && provider.role == Role::Replay
+                && !provider.connected
+                && self.index_of(provider.node).is_some_and(|voter| {
+                    self.is_awake(voter) && self.network.is_working(voter, index, self.now)
+                })
+        });
+        voters.count()
     }
 
     /// Says which timeline is not proven, although its node has a complete archive to ask.

@@ -84,9 +84,15 @@ impl World {
             TimelineVerdict::Proven { began: None, .. } => vec![node],
             _ => self.honest_archives_present(&self.state(node, count.topic)?, &shown.away),
         };
+        // A screen shows a message as removed if any of its archives has dropped the text.
+        let is_dropped = |hash: &EntryHash| {
+            let mut sources = sources.iter();
+            sources.any(|source| self.dropped_text.contains(&(*source, *hash)))
+        };
         let unread: BTreeSet<EntryHash> = sources
             .iter()
             .flat_map(|source| self.unread_at(*source, node, count))
+            .filter(|hash| !is_dropped(hash))
             .collect();
         let least = unread.len();
         (counted < least).then(|| format!("n{sources:?} have {least}"))
