@@ -50,7 +50,7 @@ pub struct UnreadCount {
 impl UnreadCount {
     /// Of several answers, the greatest by this stands. Even a count by date can, because the provider that counts
     /// by position may lag.
-    pub const fn precedence(&self) -> (u32, bool, bool) {
+    pub const fn precedence(self) -> (u32, bool, bool) {
         (self.count, !self.is_by_date, self.has_more)
     }
 }

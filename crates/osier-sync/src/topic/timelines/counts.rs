@@ -169,7 +169,7 @@ fn unread_agree(
     (one, log): (UnreadCount, SetSum),
     (other, other_log): (UnreadCount, SetSum),
 ) -> bool {
-    let greater = std::cmp::max_by_key(one, other, UnreadCount::precedence);
+    let greater = std::cmp::max_by_key(one, other, |found| found.precedence());
     log == other_log || greater.count == 0 || greater.has_more
 }
 
