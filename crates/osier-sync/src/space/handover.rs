@@ -291,7 +291,14 @@ mod tests {
                 base.streams.remove(key);
             }
             assert_eq!(handovers.advance(&mut base, sx).is_none(), stays_open);
-            assert_eq!(base.inbox.pop_front().is_some(), stays_open);
+
+            // The old sequencer stores the term first.
+            assert!(base.inbox.is_empty());
+            let is_sent = fixture.take_outputs().iter().any(|output| {
+                matches!(output, crate::Output::Exchange { message, .. }
+                    if matches!(**message, Exchange::Records { .. }))
+            });
+            assert_eq!(is_sent, stays_open);
         }
     }
 }
