@@ -29,14 +29,14 @@ fn finds_a_false_complete() {
     let events = [
         " 0       0 ms  the client opens the topic",
         " 1       0 ms  Hello to archive A arrives",
-        " 2       0 ms  HelloAck from archive A arrives -> ProviderUp, SyncStarted",
-        " 3       0 ms  Entries from archive A arrives -> Progress",
+        " 2       0 ms  HelloAck from archive A arrives",
+        " 3       0 ms  Entries from archive A arrives -> ProviderUp, SyncStarted, Progress",
         " 4       0 ms  the client's disk fails to write -> Appended",
         " 5       0 ms  Complete from archive A arrives -> SyncEnded",
         " 6       0 ms  Received to archive A arrives",
         " 7       0 ms  Hello to archive B arrives",
-        " 8       0 ms  HelloAck from archive B arrives -> ProviderUp, SyncStarted",
-        " 9       0 ms  Complete from archive B arrives -> SyncEnded, HistorySynced",
+        " 8       0 ms  HelloAck from archive B arrives",
+        " 9       0 ms  Complete from archive B arrives -> ProviderUp, SyncStarted, SyncEnded, HistorySynced",
         "    false completion: 3 of 3 entries are not on disk",
     ];
     assert_eq!(found.trace(), events.join("\n"));
