@@ -28,12 +28,18 @@ use crate::{
 pub(super) fn trim_cache(base: &mut Base, completion: &mut Completion, cx: &mut Context<'_>) {
     // A trusted peer goes on feeding the cache while no archive is in reach.
     let provider = base.home().or_else(|| base.followed().pop());
-    let is_delivered = completion.history.pending_entries(base) == 0
+    let releases_leftovers = base
+        .mode
+        .light()
+        .is_some_and(|light| light.cache.has_pinned_leftovers())
+        && completion.history.pending_entries(base) == 0
         && base.authority.write_denial(cx.me).is_none();
     let (Some(provider), Some(light)) = (provider, base.mode.light_mut()) else {
         return;
     };
-    light.cache.release_leftovers(is_delivered);
+    if releases_leftovers {
+        light.cache.release_leftovers();
+    }
     let is_lost = |node: &NodeId| base.peers.get(node).is_none_or(|peer| !peer.is_reached());
     light.cache.forget_lost(provider, is_lost, cx);
     if light.cache.is_trim_due(cx) && base.peers.has_room_to_ask(provider, cx.now) {

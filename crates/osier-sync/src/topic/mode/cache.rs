@@ -186,11 +186,13 @@ impl Cache {
         self.owes_handover = false;
     }
 
-    /// Has the own entries below the floor evicted, once none is pending.
-    pub(crate) fn release_leftovers(&mut self, is_delivered: bool) {
-        if self.leftovers == Leftovers::Pinned && is_delivered {
-            self.leftovers = Leftovers::Evictable;
-        }
+    pub(crate) fn has_pinned_leftovers(&self) -> bool {
+        self.leftovers == Leftovers::Pinned
+    }
+
+    /// Has the own entries below the floor evicted. None of them may be pending.
+    pub(crate) const fn release_leftovers(&mut self) {
+        self.leftovers = Leftovers::Evictable;
     }
 
     /// Whether it can take entries while no archive is there to trim it.
@@ -325,10 +327,9 @@ mod tests {
         let budget = CacheBudget::new(1 << 20);
         let mut cache = cache();
         cache.on_trimmed(0, 0, true, &budget);
-        for is_delivered in [false, true] {
-            cache.release_leftovers(is_delivered);
-            assert_eq!(cache.needs_trim(&budget), is_delivered);
-        }
+        assert!(cache.has_pinned_leftovers() && !cache.needs_trim(&budget));
+        cache.release_leftovers();
+        assert!(cache.needs_trim(&budget));
     }
 
     #[test]
