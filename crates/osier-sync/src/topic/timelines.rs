@@ -301,6 +301,7 @@ impl Timelines {
             timeline.expect_values(cx.now);
             timeline.disagreement =
                 counts::compare(timeline, earlier_disagreement.as_ref(), cx.now);
+            counts::ask_again(timeline, cx.now);
             let verdict = verdict::timeline_verdict(base, completion, timeline, horizon, cx);
             self.ask_for_excerpts(base, completion, timeline, &verdict, horizon, cx);
             match &timeline.disagreement {

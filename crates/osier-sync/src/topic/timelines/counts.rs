@@ -19,6 +19,8 @@ use crate::{
 pub(super) struct Disagreement {
     since: Instant,
     providers: BTreeSet<NodeId>,
+    /// Those whose values differ. There are none if the unread counts do.
+    subjects: BTreeSet<SubjectId>,
 }
 
 impl Disagreement {
@@ -52,9 +54,9 @@ impl Disagreement {
     }
 }
 
-/// Compares the providers' answers, and has those that differ asked again.
+/// Compares the providers' answers. `earlier` is the result of the last comparison.
 pub(super) fn compare(
-    timeline: &mut Timeline,
+    timeline: &Timeline,
     earlier: Option<&Disagreement>,
     now: Instant,
 ) -> Option<Disagreement> {
@@ -83,21 +85,22 @@ pub(super) fn compare(
     if providers.is_empty() {
         return None;
     }
-    ask_again(timeline, &providers, &subjects, now);
     let since = earlier.map_or(now, |earlier| earlier.since);
-    Some(Disagreement { since, providers })
+    Some(Disagreement {
+        since,
+        providers,
+        subjects,
+    })
 }
 
-/// They are asked at the same moment, since in a busy topic the answers of two moments would always differ.
-fn ask_again(
-    timeline: &mut Timeline,
-    providers: &BTreeSet<NodeId>,
-    subjects: &BTreeSet<SubjectId>,
-    now: Instant,
-) {
+/// Has the providers that disagree asked again, at one moment. In a busy topic the answers of two moments would always differ.
+pub(super) fn ask_again(timeline: &mut Timeline, now: Instant) {
+    let Some(disagreement) = &timeline.disagreement else {
+        return;
+    };
     let mut inquiries = Vec::new();
     for (node, inquiry) in &mut timeline.inquiries {
-        if providers.contains(node) {
+        if disagreement.providers.contains(node) {
             inquiries.push(inquiry);
         }
     }
@@ -115,7 +118,7 @@ fn ask_again(
             continue;
         };
         if let Some(values) = &mut evidence.values {
-            for subject in subjects {
+            for subject in &disagreement.subjects {
                 values.doubt(*subject, now);
             }
         } else {
