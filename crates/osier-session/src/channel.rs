@@ -12,7 +12,7 @@ use crate::{
     message::Message,
     output::SessionOutput,
     peer_address::{self, PeerAddress},
-    version::{WIRE_VERSION_1, WIRE_VERSION_2},
+    version::{WIRE_VERSION_1, has_checkpoints},
 };
 
 pub(crate) struct Channel {
@@ -61,7 +61,7 @@ impl Channel {
         version: u16,
         now: Instant,
     ) {
-        if version > WIRE_VERSION_2
+        if has_checkpoints(version)
             && let Some(checkpoints) = sent
         {
             self.send(Message::Checkpoints(checkpoints), now);

@@ -46,7 +46,7 @@ use crate::{
     proof,
     replay::{ReplayNext, ReplayStep, Survey},
     session::{Interruption, Session},
-    version::{CAPABILITY_ALL_TIPS, SUPPORTED, WIRE_VERSION_2},
+    version::{CAPABILITY_ALL_TIPS, SUPPORTED, has_checkpoints},
     window,
 };
 
@@ -336,7 +336,7 @@ impl ClientSession {
         self.channel.send_peers(peers, ack.version, now);
         // Only a checkpoint outlasts a rollback of the provider. A summary that was reported without
         // one would tell the application of entries that could then vanish unnoticed (`SES-23`).
-        if ack.version > WIRE_VERSION_2 {
+        if has_checkpoints(ack.version) {
             self.held_start = Some((&ack).into());
         } else {
             self.channel.push(SessionOutput::Started((&ack).into()));

@@ -71,6 +71,11 @@ pub(crate) const SUPPORTED: [u16; 3] = [WIRE_VERSION, WIRE_VERSION_2, WIRE_VERSI
 /// The retry delay after a store error: about the time that a restart takes.
 pub(crate) const STORE_RETRY_AFTER_MS: u64 = 10_000;
 
+/// Whether `Checkpoints` follows the handshake in a session of this version.
+pub(crate) const fn has_checkpoints(version: u16) -> bool {
+    version > WIRE_VERSION_2
+}
+
 /// Picks the client's most preferred version that we support.
 pub(crate) fn choose(offered: &[u16]) -> Option<u16> {
     offered
