@@ -87,12 +87,12 @@ impl Handovers {
         if stream.peer() != term.draft().sequencer.node {
             return;
         }
-        let is_promised = self
+        let resigns_in_other_stream = self
             .resignation
             .as_ref()
             .is_some_and(|earlier| earlier.stream != key && base.streams.contains(earlier.stream));
         match sequencer(log, cx).check_resignation(term) {
-            Ok(()) if is_promised => {
+            Ok(()) if resigns_in_other_stream => {
                 let answer = Exchange::Resigned(Err(Refusal::Busy));
                 base.streams.send(key, answer, cx);
             }

@@ -56,7 +56,7 @@ pub(super) fn ask_about_rejected(
     let Some(light) = base.mode.light_mut() else {
         return;
     };
-    for archive in light.cache.yet_to_judge() {
+    for archive in light.cache.unaware_of_rejections() {
         let has_evidence = base.peers.is_drained(archive) && base.authority.is_archive(archive);
         if has_evidence
             && !base.commits.is_editing_cache()

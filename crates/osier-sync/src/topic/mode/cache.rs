@@ -36,7 +36,7 @@ pub(crate) struct Cache {
     /// The cached entries that each provider rejected in its last refresh.
     pub(super) rejected: BTreeMap<NodeId, BTreeSet<EntryHash>>,
     /// The archives whose last refresh came before another's first rejection of an entry, and may not have seen that.
-    yet_to_judge: BTreeSet<NodeId>,
+    unaware_of_rejections: BTreeSet<NodeId>,
     /// What has been added since the last refresh that trimmed it.
     grown: CacheSize,
     /// The bytes that were its share then.
@@ -70,7 +70,7 @@ impl Cache {
             records,
             matched: BTreeMap::new(),
             rejected: BTreeMap::new(),
-            yet_to_judge: BTreeSet::new(),
+            unaware_of_rejections: BTreeSet::new(),
             grown: CacheSize::default(),
             share: 0,
             leftovers: Leftovers::None,
@@ -257,9 +257,9 @@ impl Cache {
         // Only news leads to another refresh, or archives that differ would be asked in turn for ever.
         let is_known = |hash| self.rejected.values().any(|some| some.contains(hash));
         if !rejected.iter().all(is_known) {
-            self.yet_to_judge.extend(others);
+            self.unaware_of_rejections.extend(others);
         }
-        self.yet_to_judge.remove(&provider);
+        self.unaware_of_rejections.remove(&provider);
         self.rejected
             .insert(provider, rejected.iter().copied().collect());
         let mut withdrawn = rejected.to_vec();
@@ -277,8 +277,8 @@ impl Cache {
     }
 
     /// The archives to refresh at, since a rejected entry stays until they have rejected it too.
-    pub(crate) fn yet_to_judge(&self) -> Vec<NodeId> {
-        self.yet_to_judge.iter().copied().collect()
+    pub(crate) fn unaware_of_rejections(&self) -> Vec<NodeId> {
+        self.unaware_of_rejections.iter().copied().collect()
     }
 
     pub(crate) const fn is_stored(&self) -> bool {
@@ -311,14 +311,14 @@ mod tests {
         let mut cache = cache();
         assert!(cache.note_rejected(first, &[], &[second]).is_empty());
         assert!(cache.note_rejected(second, &spam, &[first]).is_empty());
-        assert_eq!(cache.yet_to_judge(), [first]);
+        assert_eq!(cache.unaware_of_rejections(), [first]);
 
         // The first still counts the entry.
         assert!(cache.note_rejected(first, &[], &[second]).is_empty());
         assert!(cache.note_rejected(second, &spam, &[first]).is_empty());
-        assert!(cache.yet_to_judge().is_empty());
+        assert!(cache.unaware_of_rejections().is_empty());
         assert_eq!(cache.note_rejected(first, &spam, &[second]), spam);
-        assert!(cache.yet_to_judge().is_empty());
+        assert!(cache.unaware_of_rejections().is_empty());
     }
 
     /// `LGT-18`.
