@@ -93,12 +93,12 @@ fn an_update_that_leaves_a_value_in_doubt_begins_no_proof() {
     world.run_for(3 * SEC);
     world.partition(&[ARCHIVE], &[READER]);
     world.disconnect(ARCHIVE, READER);
-    // Any longer, and the reader's next refresh may hand the value to the owner.
-    world.run_for(200 * MS);
+    // The reader's next refresh would hand the value to the owner.
+    world.clog(READER, OWNER, 4 * SEC);
+    world.run_for(2 * SEC);
     assert!(world.screen(view).unproven.is_some());
 
     // The owner gets it too. Its update arrives before the answer to any new request.
-    world.clog(READER, OWNER, 2 * SEC);
     world.run_for(500 * MS);
     world.deliver(OWNER, [fourth]);
     assert_eq!(next_proven_screen(&mut world, view).values.count, 4);
