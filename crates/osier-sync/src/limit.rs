@@ -446,7 +446,7 @@ pub const CACHE_GROWTH_SHARE: u64 = 4;
 pub const CACHE_TRIMMED_AFTER: Duration = Duration::from_secs(3);
 
 /// The same if the cache may have the last copy of an entry. A proven window shows that meanwhile.
-pub const CACHE_HANDED_OVER_AFTER: Duration = Duration::from_millis(500);
+pub const LAST_COPY_OFFERED_AFTER: Duration = Duration::from_millis(500);
 
 /// Refreshes and deliveries that this node serves at once. Most end within a round trip, and hold a
 /// snapshot and one batch meanwhile. Further ones are refused as overloaded.

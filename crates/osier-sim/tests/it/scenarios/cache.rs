@@ -228,3 +228,30 @@ fn a_cache_hands_over_what_it_had_from_an_archive_that_is_gone() {
     no_violation(&world);
     assert!(world.has_text(OWNER, world.topic(0), &message));
 }
+
+/// `LGT-7`. The refresh at the remaining archive has compared the cache before it had the message.
+#[test]
+fn a_refresh_that_began_before_an_archive_was_lost_is_repeated() {
+    let mut world = world(two_archives());
+    start_all(&mut world);
+    world.run_for(30 * SEC);
+    world.stop(LIGHT);
+    outgrow_the_cache(&mut world);
+    world.run_for(10 * SEC);
+    world.partition(&[OWNER], &[ARCHIVE]);
+    // Equal archives would spare the light node that comparison.
+    world.publish(OWNER, 0, 1);
+    world.start(LIGHT);
+    world.clog(OWNER, LIGHT, 2 * SEC);
+    world.run_for(SEC);
+    world.publish(LIGHT, 0, 1);
+    world.run_for(900 * MS);
+    assert_eq!(world.pending(LIGHT, 0), Some(0));
+    let (_, message) = world.read_log(ARCHIVE, 0, Lsn::START).pop().unwrap();
+    assert!(!world.has_text(OWNER, world.topic(0), &message));
+    world.crash(ARCHIVE);
+    world.disconnect(ARCHIVE, LIGHT);
+    world.run_for(5 * SEC);
+    no_violation(&world);
+    assert!(world.has_text(OWNER, world.topic(0), &message));
+}

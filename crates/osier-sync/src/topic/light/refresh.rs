@@ -41,7 +41,7 @@ pub(super) fn trim_cache(base: &mut Base, completion: &mut Completion, cx: &mut 
         light.cache.release_leftovers();
     }
     let is_lost = |node: &NodeId| base.peers.get(node).is_none_or(|peer| !peer.is_reached());
-    light.cache.forget_lost(provider, is_lost, cx);
+    light.cache.forget_lost(provider, is_lost, cx.now);
     if light.cache.is_trim_due(cx) && base.peers.has_room_to_ask(provider, cx.now) {
         sessions::open_quiet(base, completion, provider, cx);
     }
@@ -97,6 +97,7 @@ pub(crate) fn on_refreshed(
     session.begin_commit();
     light.swarm.set_writers(&refreshed.writers);
     if refreshed.is_trimmed {
+        light.cache.note_compared(session.opened());
         light.cache.on_trimmed(
             uncompared,
             refreshed.lacked,

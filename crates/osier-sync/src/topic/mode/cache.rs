@@ -11,7 +11,7 @@ use crate::{
     context::Context,
     input::LightSetup,
     limit::{
-        CACHE_GROWTH_SHARE, CACHE_HANDED_OVER_AFTER, CACHE_SCREEN, CACHE_TRIMMED_AFTER,
+        CACHE_GROWTH_SHARE, CACHE_SCREEN, CACHE_TRIMMED_AFTER, LAST_COPY_OFFERED_AFTER,
         SMALL_TOPIC_CONTROLS_MAX,
     },
     output::ControlRecord,
@@ -42,8 +42,8 @@ pub(crate) struct Cache {
     /// The bytes that were its share then.
     pub(super) share: u64,
     leftovers: Leftovers,
-    /// Whether it may have entries from a lost provider that the others lack.
-    owes_handover: bool,
+    /// When it last lost a provider from which it may have entries that the others lack.
+    may_have_last_copy_since: Option<Instant>,
     /// The archives that have confirmed own entries before their logs showed them.
     recipients: BTreeSet<NodeId>,
     /// Whether the last trim was against a provider that lacked some of the cache.
@@ -74,7 +74,7 @@ impl Cache {
             grown: CacheSize::default(),
             share: 0,
             leftovers: Leftovers::None,
-            owes_handover: false,
+            may_have_last_copy_since: None,
             recipients: BTreeSet::new(),
             was_trim_partial: false,
             trim_at: None,
@@ -139,20 +139,23 @@ impl Cache {
         &mut self,
         heir: NodeId,
         is_lost: impl Fn(&NodeId) -> bool,
-        cx: &mut Context<'_>,
+        now: Instant,
     ) {
-        let was_owed = self.owes_handover;
-        self.owes_handover |= self.recipients.extract_if(.., &is_lost).count() > 0;
+        let mut may_have_last_copy = self.recipients.extract_if(.., &is_lost).count() > 0;
         let known = self.matched.get(&heir).copied();
         for (_, set) in self.matched.extract_if(.., |node, _| is_lost(node)) {
-            self.owes_handover |= Some(set) != known;
+            may_have_last_copy |= Some(set) != known;
         }
-        if self.owes_handover && !was_owed {
-            let at = *self
-                .trim_at
-                .insert(cx.after_jittered(CACHE_HANDED_OVER_AFTER));
-            cx.wake_at(TopicTimer::Trim, at);
+        if may_have_last_copy && self.may_have_last_copy_since.replace(now).is_none() {
+            // `is_trim_due` sets a shorter delay.
+            self.trim_at = None;
         }
+    }
+
+    /// A refresh has compared the whole cache. One that began before a provider was lost may not have seen that provider's entries.
+    pub(crate) fn note_compared(&mut self, began: Instant) {
+        self.may_have_last_copy_since
+            .take_if(|since| *since <= began);
     }
 
     pub(crate) fn grow(&mut self, entries: &[Verified<Entry>]) {
@@ -183,7 +186,6 @@ impl Cache {
         } else {
             Leftovers::None
         };
-        self.owes_handover = false;
     }
 
     pub(crate) fn has_pinned_leftovers(&self) -> bool {
@@ -203,7 +205,7 @@ impl Cache {
     fn needs_trim(&self, budget: &CacheBudget) -> bool {
         let share = budget.share(self.demand);
         self.leftovers == Leftovers::Evictable
-            || self.owes_handover
+            || self.may_have_last_copy_since.is_some()
             || self.grown.entries > self.entries / CACHE_GROWTH_SHARE
             || self.grown.bytes > share / CACHE_GROWTH_SHARE
             || self.share + self.grown.bytes > share + share / CACHE_GROWTH_SHARE
@@ -217,7 +219,11 @@ impl Cache {
         }
         let is_due = self.trim_at.take_if(|at| *at <= cx.now).is_some();
         if self.trim_at.is_none() {
-            let at = *self.trim_at.insert(cx.after_jittered(CACHE_TRIMMED_AFTER));
+            let delay = match self.may_have_last_copy_since {
+                Some(_) => LAST_COPY_OFFERED_AFTER,
+                None => CACHE_TRIMMED_AFTER,
+            };
+            let at = *self.trim_at.insert(cx.after_jittered(delay));
             cx.wake_at(TopicTimer::Trim, at);
         }
         is_due
