@@ -40,7 +40,7 @@ pub(super) fn tend(base: &mut Base, completion: &mut Completion, cx: &mut Contex
     }
     update_interests(base, cx);
     delivery::deliver_outbox(base, &completion.history, cx);
-    refresh::trim_cache(base, completion, cx);
+    refresh::refresh_if_due(base, completion, cx);
     refresh::ask_about_rejected(base, completion, cx);
     fallback::update_swarm(base, completion, cx);
 }

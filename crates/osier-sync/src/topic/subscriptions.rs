@@ -1,6 +1,6 @@
 //! The archives whose logs this node follows (`TML-14`).
 //!
-//! There is at most one subscription to each, which the cache and all timelines share.
+//! There is at most one subscription to each, which the cache and all timelines share. One whose update is overdue proves no window.
 
 use std::collections::BTreeMap;
 

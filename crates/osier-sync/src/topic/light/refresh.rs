@@ -25,7 +25,7 @@ use crate::{
     },
 };
 
-pub(super) fn trim_cache(base: &mut Base, completion: &mut Completion, cx: &mut Context<'_>) {
+pub(super) fn refresh_if_due(base: &mut Base, completion: &mut Completion, cx: &mut Context<'_>) {
     // A trusted peer goes on feeding the cache while no archive is in reach.
     let provider = base.home().or_else(|| base.followed().pop());
     let releases_leftovers = base
@@ -42,7 +42,7 @@ pub(super) fn trim_cache(base: &mut Base, completion: &mut Completion, cx: &mut 
     }
     let is_lost = |node: &NodeId| base.peers.get(node).is_none_or(|peer| !peer.is_reached());
     light.cache.forget_lost(provider, is_lost, cx.now);
-    if light.cache.is_trim_due(cx) && base.peers.has_room_to_ask(provider, cx.now) {
+    if light.cache.is_refresh_due(cx) && base.peers.has_room_to_ask(provider, cx.now) {
         sessions::open_quiet(base, completion, provider, cx);
     }
 }

@@ -1,4 +1,5 @@
-//! What a cache should hold, and when it has outgrown that (`LGT-3`, `LGT-4`).
+//! What a cache should hold, and when it needs a refresh: once it has outgrown that (`LGT-3`, `LGT-4`), or may have the last copy
+//! of an entry (`LGT-7`).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -48,7 +49,7 @@ pub(crate) struct Cache {
     recipients: BTreeSet<NodeId>,
     /// Whether the last trim was against a provider that lacked some of the cache.
     was_trim_partial: bool,
-    trim_at: Option<Instant>,
+    refresh_at: Option<Instant>,
 }
 
 /// Own entries below the floor. They can miss a retraction, which only the refresh that evicts them finds (`LGT-18`).
@@ -77,7 +78,7 @@ impl Cache {
             may_have_last_copy_since: None,
             recipients: BTreeSet::new(),
             was_trim_partial: false,
-            trim_at: None,
+            refresh_at: None,
         }
     }
 
@@ -119,7 +120,7 @@ impl Cache {
             goal.newest.entries = size.entries.min(CACHE_SCREEN.entries);
             goal.newest.bytes = size.bytes.min(CACHE_SCREEN.bytes);
         }
-        if self.needs_trim(cx.budget) || self.rejected.values().any(|some| !some.is_empty()) {
+        if self.needs_refresh(cx.budget) || self.rejected.values().any(|some| !some.is_empty()) {
             goal.matched = None;
         }
         goal
@@ -147,8 +148,8 @@ impl Cache {
             may_have_last_copy |= Some(set) != known;
         }
         if may_have_last_copy && self.may_have_last_copy_since.replace(now).is_none() {
-            // `is_trim_due` sets a shorter delay.
-            self.trim_at = None;
+            // `is_refresh_due` sets a shorter delay.
+            self.refresh_at = None;
         }
     }
 
@@ -202,7 +203,7 @@ impl Cache {
         self.grown.bytes < budget.share(Demand::New)
     }
 
-    fn needs_trim(&self, budget: &CacheBudget) -> bool {
+    fn needs_refresh(&self, budget: &CacheBudget) -> bool {
         let share = budget.share(self.demand);
         self.leftovers == Leftovers::Evictable
             || self.may_have_last_copy_since.is_some()
@@ -212,18 +213,18 @@ impl Cache {
     }
 
     /// Whether to refresh now. The delay lets readers catch up, and spreads the members' requests.
-    pub(crate) fn is_trim_due(&mut self, cx: &mut Context<'_>) -> bool {
-        if !self.needs_trim(cx.budget) {
-            self.trim_at = None;
+    pub(crate) fn is_refresh_due(&mut self, cx: &mut Context<'_>) -> bool {
+        if !self.needs_refresh(cx.budget) {
+            self.refresh_at = None;
             return false;
         }
-        let is_due = self.trim_at.take_if(|at| *at <= cx.now).is_some();
-        if self.trim_at.is_none() {
+        let is_due = self.refresh_at.take_if(|at| *at <= cx.now).is_some();
+        if self.refresh_at.is_none() {
             let delay = match self.may_have_last_copy_since {
                 Some(_) => LAST_COPY_OFFERED_AFTER,
                 None => CACHE_TRIMMED_AFTER,
             };
-            let at = *self.trim_at.insert(cx.after_jittered(delay));
+            let at = *self.refresh_at.insert(cx.after_jittered(delay));
             cx.wake_at(TopicTimer::Trim, at);
         }
         is_due
@@ -242,6 +243,7 @@ impl Cache {
         self.matched.clear();
     }
 
+    /// A confirmed entry is not delivered again, so the loss of this archive must lead to a refresh.
     pub(crate) fn note_recipient(&mut self, archive: NodeId) {
         self.recipients.insert(archive);
     }
@@ -333,9 +335,9 @@ mod tests {
         let budget = CacheBudget::new(1 << 20);
         let mut cache = cache();
         cache.on_trimmed(0, 0, true, &budget);
-        assert!(cache.has_pinned_leftovers() && !cache.needs_trim(&budget));
+        assert!(cache.has_pinned_leftovers() && !cache.needs_refresh(&budget));
         cache.release_leftovers();
-        assert!(cache.needs_trim(&budget));
+        assert!(cache.needs_refresh(&budget));
     }
 
     #[test]
@@ -344,7 +346,7 @@ mod tests {
         let mut cache = cache();
         for is_repeated in [true, false] {
             cache.on_trimmed(0, 30, false, &budget);
-            assert_eq!(cache.needs_trim(&budget), is_repeated);
+            assert_eq!(cache.needs_refresh(&budget), is_repeated);
         }
     }
 }
