@@ -229,7 +229,7 @@ fn a_cache_hands_over_what_it_had_from_an_archive_that_is_gone() {
     assert!(world.has_text(OWNER, world.topic(0), &message));
 }
 
-/// `LGT-7`. The refresh at the remaining archive has compared the cache before it had the message.
+/// `LGT-7`. The refresh at the remaining archive has compared the cache before that had the message, and changes the cache.
 #[test]
 fn a_refresh_that_began_before_an_archive_was_lost_is_repeated() {
     let mut world = world(two_archives());

@@ -117,7 +117,7 @@ pub(crate) fn on_archived(base: &mut Base, history: &mut History, node: NodeId, 
                 .iter()
                 .any(|seq| !history.ledger().archived().contains(*seq))
         {
-            light.cache.note_recipient(node);
+            light.cache.sources.note_recipient(node);
         }
         for seq in positions {
             history.confirm(base, *seq..=*seq);

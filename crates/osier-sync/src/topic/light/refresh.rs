@@ -96,8 +96,11 @@ pub(crate) fn on_refreshed(
     };
     session.begin_commit();
     light.swarm.set_writers(&refreshed.writers);
+    if let Some(granted) = session.granted() {
+        light.cache.sources.note_set(node, granted.snapshot.set);
+    }
     if refreshed.is_trimmed {
-        light.cache.note_compared(session.opened());
+        light.cache.sources.note_offered(session.opened());
         light.cache.on_trimmed(
             uncompared,
             refreshed.lacked,
@@ -223,6 +226,7 @@ pub(crate) fn store_appended(
         return;
     };
     light.swarm.add_writers(&appended.entries);
+    light.cache.sources.note_set(node, appended.end.summary.set);
     if is_home || !appended.is_cached {
         light.cache.grow(&appended.entries);
     }

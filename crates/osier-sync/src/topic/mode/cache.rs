@@ -7,6 +7,7 @@ use osier_core::{Entry, EntryHash, Instant, NodeId, SetSum, Verified};
 use osier_policy::AccessList;
 use osier_session::{CacheGoal, CacheSize, Demand, Digest};
 
+use super::sources::Sources;
 use crate::{
     budget::CacheBudget,
     context::Context,
@@ -43,10 +44,7 @@ pub(crate) struct Cache {
     /// The bytes that were its share then.
     pub(super) share: u64,
     leftovers: Leftovers,
-    /// When it last lost a provider from which it may have entries that the others lack.
-    may_have_last_copy_since: Option<Instant>,
-    /// The archives that have confirmed own entries before their logs showed them.
-    recipients: BTreeSet<NodeId>,
+    pub(crate) sources: Sources,
     /// Whether the last trim was against a provider that lacked some of the cache.
     was_trim_partial: bool,
     refresh_at: Option<Instant>,
@@ -75,8 +73,7 @@ impl Cache {
             grown: CacheSize::default(),
             share: 0,
             leftovers: Leftovers::None,
-            may_have_last_copy_since: None,
-            recipients: BTreeSet::new(),
+            sources: Sources::default(),
             was_trim_partial: false,
             refresh_at: None,
         }
@@ -142,21 +139,13 @@ impl Cache {
         is_lost: impl Fn(&NodeId) -> bool,
         now: Instant,
     ) {
-        let mut may_have_last_copy = self.recipients.extract_if(.., &is_lost).count() > 0;
-        let known = self.matched.get(&heir).copied();
-        for (_, set) in self.matched.extract_if(.., |node, _| is_lost(node)) {
-            may_have_last_copy |= Some(set) != known;
-        }
-        if may_have_last_copy && self.may_have_last_copy_since.replace(now).is_none() {
+        self.matched.retain(|node, _| !is_lost(node));
+        let was_urgent = self.sources.may_have_last_copy();
+        self.sources.forget_lost(heir, is_lost, now);
+        if self.sources.may_have_last_copy() && !was_urgent {
             // `is_refresh_due` sets a shorter delay.
             self.refresh_at = None;
         }
-    }
-
-    /// A refresh has compared the whole cache. One that began before a provider was lost may not have seen that provider's entries.
-    pub(crate) fn note_compared(&mut self, began: Instant) {
-        self.may_have_last_copy_since
-            .take_if(|since| *since <= began);
     }
 
     pub(crate) fn grow(&mut self, entries: &[Verified<Entry>]) {
@@ -206,7 +195,7 @@ impl Cache {
     fn needs_refresh(&self, budget: &CacheBudget) -> bool {
         let share = budget.share(self.demand);
         self.leftovers == Leftovers::Evictable
-            || self.may_have_last_copy_since.is_some()
+            || self.sources.may_have_last_copy()
             || self.grown.entries > self.entries / CACHE_GROWTH_SHARE
             || self.grown.bytes > share / CACHE_GROWTH_SHARE
             || self.share + self.grown.bytes > share + share / CACHE_GROWTH_SHARE
@@ -220,9 +209,10 @@ impl Cache {
         }
         let is_due = self.refresh_at.take_if(|at| *at <= cx.now).is_some();
         if self.refresh_at.is_none() {
-            let delay = match self.may_have_last_copy_since {
-                Some(_) => LAST_COPY_OFFERED_AFTER,
-                None => CACHE_TRIMMED_AFTER,
+            let delay = if self.sources.may_have_last_copy() {
+                LAST_COPY_OFFERED_AFTER
+            } else {
+                CACHE_TRIMMED_AFTER
             };
             let at = *self.refresh_at.insert(cx.after_jittered(delay));
             cx.wake_at(TopicTimer::Trim, at);
@@ -241,11 +231,6 @@ impl Cache {
     /// Has the next refresh compare the whole cache.
     pub(crate) fn forget_matches(&mut self) {
         self.matched.clear();
-    }
-
-    /// A confirmed entry is not delivered again, so the loss of this archive must lead to a refresh.
-    pub(crate) fn note_recipient(&mut self, archive: NodeId) {
-        self.recipients.insert(archive);
     }
 
     pub(crate) fn note_stored_records(&mut self, records: &[ControlRecord]) {
