@@ -28,6 +28,8 @@ pub struct ProviderFacts<P> {
     pub ask_after: Option<Instant>,
     /// What the ledger says of it. Always settled unless it is a trusted archive.
     pub account: Account,
+    /// Whether one of its stores went out of reach while no archive was watching. An account that is ahead does not show that.
+    pub has_open_store: bool,
     /// Known from an earlier run and not compared since, so it may have new entries.
     pub may_be_ahead: bool,
 }

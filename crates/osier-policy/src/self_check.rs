@@ -59,16 +59,24 @@ pub fn unseen<P: Proof>(rule: Rule, facts: &Facts<P>) -> Vec<NodeId> {
     let is_vouched_for = candidates
         .iter()
         .any(|candidate| candidate.coverage() == Some(Coverage::Complete));
-    let groups = candidate::groups_by_state(&candidates);
+    let votes = candidates.iter().filter(|candidate| {
+        rule.counts(candidate.standing.role)
+            && candidate.provider.account != Account::Ahead
+            && candidate.proof().map(Proof::state) == Some(facts.me.state)
+    });
     // The 1 is this node, which is not among the candidates.
-    let agreeing = 1 + candidate::members_in(&groups, facts.me.state).len();
+    let agreeing = 1 + votes.count();
     let outvotes = rule.outvotes(agreeing, candidate::ahead(facts, &candidates));
+    let is_unaccounted = |candidate: &Candidate<'_, P>| candidate.is_open() || !is_vouched_for;
     let archives = candidates
         .iter()
         .filter(|candidate| match candidate.provider.account {
             Account::Settled => false,
-            Account::Open => candidate.is_open() || !is_vouched_for,
-            Account::Ahead => !outvotes,
+            Account::Open => is_unaccounted(candidate),
+            // A vote sets aside what an archive has announced, and not what it may have taken unseen (`POL-206`).
+            Account::Ahead => {
+                !outvotes || candidate.provider.has_open_store && is_unaccounted(candidate)
+            }
         });
     let mut unseen: BTreeSet<NodeId> = archives.map(|candidate| candidate.node).collect();
     if !is_vouched_for {

@@ -116,6 +116,7 @@ pub(crate) const fn provider(rank: u16, role: Role, outcome: TestOutcome) -> Tes
         outcome,
         ask_after: None,
         account: Account::Settled,
+        has_open_store: false,
         may_be_ahead: false,
     }
 }

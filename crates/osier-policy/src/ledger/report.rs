@@ -79,6 +79,12 @@ impl Ledger {
         accounts.max().unwrap_or_default()
     }
 
+    /// Whether a store of a node went out of reach while no archive was watching (`POL-205`).
+    pub fn has_open_store(&self, node: NodeId) -> bool {
+        let mut stores = self.stores.of(node);
+        stores.any(|store| store.presence == Presence::Unknown)
+    }
+
     /// What is missing of a node that is ahead.
     pub fn lack(&self, node: NodeId) -> Lack {
         if self.announcements.overflowed().contains(&node) {

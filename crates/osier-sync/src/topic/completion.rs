@@ -182,6 +182,7 @@ impl Completion {
                 outcome: peer.outcome().clone(),
                 ask_after: peer.retry_at(),
                 account: self.history.account(base, *node),
+                has_open_store: self.history.ledger().has_open_store(*node),
                 may_be_ahead: peer.may_be_ahead(),
             };
             (*node, facts)

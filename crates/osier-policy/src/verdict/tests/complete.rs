@@ -277,3 +277,12 @@ fn a_marker_lists_the_archives_that_are_not_accounted_for() {
     assert_eq!(unseen(Rule::StorageFirst, &facts), [node(3)]);
     assert_eq!(unseen(Rule::StrictMajority, &facts), [], "two against one");
 }
+
+/// `POL-206`.
+#[test]
+fn an_archive_that_is_ahead_has_no_vote_on_a_marker() {
+    let mut ahead = trusted(drained(COMPLETE, 1));
+    ahead.account = Account::Ahead;
+    let facts = archive([(1, ahead)]);
+    assert_eq!(unseen(Rule::StrictMajority, &facts), [node(1)]);
+}

@@ -1,7 +1,7 @@
 //! Liars in a minority, of every kind, under the rules that must see through them.
 
-use osier_core::Role;
-use osier_sim::{Action, Knobs, Lie, NodeSpec, SEC, TraceMode, World};
+use osier_core::{Role, testing::Chain};
+use osier_sim::{Action, Knobs, Lie, MS, NodeSpec, SEC, TraceMode, World};
 use osier_status::{Convergence, TopicPhase};
 use osier_sync::Rule;
 use strum::IntoEnumIterator;
@@ -307,21 +307,26 @@ fn no_majority_outvotes_what_an_archive_knows_that_it_has_lost() {
     );
 }
 
-/// `POL-206`, `STO-215`. The topic is synced, so no status would name a step that ends the recovery.
-#[test]
-fn a_recovery_ends_when_a_majority_outvotes_an_absent_archive() {
-    let (restored, absent) = (2, 3);
+/// Archives that trust each other, and ask for a majority.
+fn voting_archives(count: usize) -> World {
     let archive = |node| {
         let voting = NodeSpec {
             rule: Rule::StrictMajority,
             ..NodeSpec::archive()
         };
-        let others = (0..=absent).filter(|other| *other != node);
+        let others = (0..count).filter(|other| *other != node);
         others.fold(voting, |spec, other| {
             spec.trusting(other, 10, Role::Archive)
         })
     };
-    let mut world = world((0..=absent).map(archive).collect());
+    world((0..count).map(archive).collect())
+}
+
+/// `POL-206`, `STO-215`. The topic is synced, so no status would name a step that ends the recovery.
+#[test]
+fn a_recovery_ends_when_a_majority_outvotes_an_absent_archive() {
+    let (restored, absent) = (2, 3);
+    let mut world = voting_archives(4);
     start_all(&mut world);
     write(&mut world, 0, 1);
     world.run_for(30 * SEC);
@@ -344,4 +349,40 @@ fn a_recovery_ends_when_a_majority_outvotes_an_absent_archive() {
     assert!(entries(&world, restored) < 501);
     assert_eq!(phase(&world, restored), Some(TopicPhase::Synced));
     assert!(!world.detail(restored, 0).unwrap().is_recovering);
+}
+
+/// `POL-206`. The restored archive is ahead for a moment whenever it takes an entry.
+fn a_disk_that_was_lost_unseen_is_not_outvoted(archives: usize) {
+    let restored = 0;
+    let mut world = voting_archives(archives);
+    start_all(&mut world);
+    write(&mut world, restored, 1);
+    world.run_for(30 * SEC);
+    world.act(&Action::BackUp { node: restored });
+    (1..archives).for_each(|other| world.stop(other));
+    write(&mut world, restored, 3);
+    world.stop(restored);
+    world.restore(restored);
+    start_all(&mut world);
+
+    let mut author = Chain::in_topic(9_000, world.topic(0));
+    for _ in 0..200 {
+        world.run_for(250 * MS);
+        world.deliver(restored, [author.next(b"text")]);
+    }
+    world.run_for(30 * SEC);
+    no_violation(&world);
+    for node in 0..archives {
+        assert_eq!(phase(&world, node), Some(TopicPhase::Failed), "n{node}");
+    }
+}
+
+#[test]
+fn an_archive_does_not_help_to_outvote_its_own_lost_disk() {
+    a_disk_that_was_lost_unseen_is_not_outvoted(2);
+}
+
+#[test]
+fn no_majority_answers_for_a_disk_that_nobody_saw_go() {
+    a_disk_that_was_lost_unseen_is_not_outvoted(3);
 }

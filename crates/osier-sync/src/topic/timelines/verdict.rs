@@ -312,6 +312,7 @@ fn timeline_facts(
             },
             outcome,
             ask_after: None,
+            has_open_store: ledger.has_open_store(node),
             may_be_ahead: false,
         };
         (node, facts)
