@@ -364,9 +364,12 @@ pub const SUBSCRIPTIONS_PER_PEER_MAX: usize = CACHES_MAX + 64;
 /// so the entries of a burst share one.
 pub const UPDATE_GAP: Duration = Duration::from_millis(20);
 
-/// An update that is announced this soon after the last has arrived counts as having waited for it. On a slow link, the
-/// announcement itself takes some of this.
-pub const UPDATE_QUEUED_WITHIN: Duration = Duration::from_millis(500);
+/// A subscription is idle once it has paused for this many times as long as its entries have taken. On a full link, the pause is
+/// the transfer of an announcement, which is less than twice the size of the smallest entry.
+pub const UPDATE_PAUSE_FACTOR: u64 = 2;
+
+/// It is also idle after one pause of this length, in which a link of 1 KB/s carries an announcement.
+pub const UPDATE_PAUSE_MAX: Duration = Duration::from_millis(500);
 
 /// How long a window stays proven once a change is known to be missing from it. The promise is 5 s
 /// (`TML-12`), and the news of the change takes some of that.

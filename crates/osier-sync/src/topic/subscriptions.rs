@@ -2,12 +2,15 @@
 //!
 //! There is at most one subscription to each, which the cache and all timelines share. One whose update is overdue proves no window.
 
+mod lag;
+
 use std::collections::BTreeMap;
 
 use osier_core::{Instant, NodeId, StateHash};
 use osier_session::{Interest, LogPrefix, Notice};
 
-use crate::{context::Context, input::SessionKey, limit, routes::Side};
+use self::lag::Lag;
+use crate::{context::Context, input::SessionKey, routes::Side};
 
 #[derive(Debug, Default)]
 pub(crate) struct Subscriptions {
@@ -34,12 +37,7 @@ pub(crate) struct Subscription {
     key: SessionKey,
     /// It brings all that follows this.
     start: LogPrefix,
-    /// Since when an update is known to be on its way.
-    awaited_since: Option<Instant>,
-    /// When the latest update was announced.
-    last_announced: Option<Instant>,
-    /// When an update last arrived in full.
-    last_arrived: Instant,
+    lag: Lag,
     /// Whether all its entries go into a light node's cache.
     feeds_cache: bool,
     /// What a light node has last asked of it.
@@ -68,18 +66,11 @@ impl Subscription {
         Self {
             key,
             start,
-            awaited_since: Some(since),
-            last_announced: None,
-            last_arrived: since,
+            lag: Lag::new(since),
             feeds_cache,
             interest,
             state: None,
         }
-    }
-
-    /// When the windows that rely on it stop being proven, unless that update has arrived.
-    fn overdue_at(&self) -> Option<Instant> {
-        Some(self.awaited_since?.after(limit::STALE_PROOF_MAX))
     }
 
     pub(super) const fn feeds_cache(&self) -> bool {
@@ -110,20 +101,14 @@ impl Subscriptions {
 
     /// The archive has announced an update.
     pub(super) fn await_update(&mut self, archive: NodeId, now: Instant) {
-        if let Some(subscription) = self.by_archive.get_mut(&archive)
-            && subscription.awaited_since.is_none()
-        {
-            // One that follows at once was queued behind the last, so its changes may be as old as that announcement.
-            let was_queued = now.since(subscription.last_arrived) <= limit::UPDATE_QUEUED_WITHIN;
-            let previous = subscription.last_announced.replace(now);
-            subscription.awaited_since = previous.filter(|_| was_queued).or(Some(now));
+        if let Some(subscription) = self.by_archive.get_mut(&archive) {
+            subscription.lag.on_announced(now);
         }
     }
 
     pub(super) fn on_update(&mut self, archive: NodeId, state: StateHash, now: Instant) {
         if let Some(subscription) = self.by_archive.get_mut(&archive) {
-            subscription.awaited_since = None;
-            subscription.last_arrived = now;
+            subscription.lag.on_arrived(now);
             subscription.state = Some(state);
         }
     }
@@ -146,7 +131,7 @@ impl Subscriptions {
     pub(super) fn deadlines(&self) -> impl Iterator<Item = Instant> {
         self.by_archive
             .values()
-            .filter_map(Subscription::overdue_at)
+            .flat_map(|subscription| subscription.lag.deadlines())
     }
 
     pub(super) fn subscribed(&self) -> Vec<NodeId> {
@@ -173,13 +158,10 @@ impl Subscriptions {
         }
     }
 
-    /// Whether an archive has announced an update that is taking too long.
+    /// Whether a change at an archive may have been on its way for too long.
     pub(super) fn is_overdue(&self, node: NodeId, now: Instant) -> bool {
-        let overdue_at = self
-            .by_archive
-            .get(&node)
-            .and_then(Subscription::overdue_at);
-        overdue_at.is_some_and(|at| at <= now)
+        let subscription = self.by_archive.get(&node);
+        subscription.is_some_and(|subscription| subscription.lag.is_overdue(now))
     }
 
     pub(super) fn end(&mut self, archive: NodeId, upkeep: Upkeep, cx: &mut Context<'_>) {
@@ -188,7 +170,7 @@ impl Subscriptions {
             self.ended.push(Unsubscribed {
                 archive,
                 upkeep,
-                awaited_since: subscription.awaited_since,
+                awaited_since: subscription.lag.awaited_since(cx.now),
             });
         }
     }
@@ -228,18 +210,6 @@ mod tests {
         );
         all.on_update(archive, StateHash::empty(), at(0));
         (all, archive)
-    }
-
-    /// `TML-14`. The first of two updates takes two seconds.
-    #[test]
-    fn an_update_that_was_queued_behind_a_slow_one_is_overdue_sooner() {
-        for (announced, overdue) in [(12, 13), (20, 23)] {
-            let (mut all, archive) = subscribed_to_owner();
-            all.await_update(archive, at(10));
-            all.on_update(archive, StateHash::empty(), at(12));
-            all.await_update(archive, at(announced));
-            assert_eq!(all.deadlines().collect::<Vec<_>>(), [at(overdue)]);
-        }
     }
 
     #[test]

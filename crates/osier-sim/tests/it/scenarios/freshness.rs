@@ -1,6 +1,7 @@
 //! No proof begins with an answer that is already out of date (`TML-14`, `VAL-9`).
 
 use osier_core::{Role, testing::Chain};
+use osier_session::Lsn;
 use osier_sim::{MS, NodeSpec, SEC, World};
 use osier_sync::{Composition, TimelineId};
 
@@ -51,6 +52,46 @@ fn write_during_a_slow_excerpt() -> (World, TimelineId) {
 fn a_slow_excerpt_proves_nothing_before_its_first_update() {
     let (mut world, slow) = write_during_a_slow_excerpt();
     assert_eq!(next_proven_screen(&mut world, slow).messages.len(), 12);
+}
+
+/// A reader whose proven timeline only its subscription feeds.
+fn following() -> (World, TimelineId) {
+    let mut world = distant(vec![NodeSpec::archive(), NodeSpec::replay(KEPT)]);
+    start_all(&mut world);
+    write_ten_messages(&mut world);
+    world.run_for(10 * SEC);
+    world.drop_gossip(READER, true);
+    let timeline = world.open_timeline(READER, 0, None, 20);
+    next_proven_screen(&mut world, timeline);
+    (world, timeline)
+}
+
+/// Each update takes less than a second, but the link falls further and further behind.
+#[test]
+fn a_long_queue_of_short_updates_ends_the_proof_until_it_has_arrived() {
+    for (bytes, kib) in [(2_000, 12), (10, 4)] {
+        let (mut world, timeline) = following();
+        world.limit_uplink(OWNER, kib);
+        for _ in 0..100 {
+            world.publish_large(OWNER, 0, 1, bytes);
+            world.run_for(30 * MS);
+        }
+        world.run_for(SEC);
+        let (_, last) = world.read_log(OWNER, 0, Lsn::START).pop().unwrap();
+        let shown = next_proven_screen(&mut world, timeline);
+        assert_eq!(shown.messages.last().unwrap().hash(), last, "{bytes}");
+    }
+}
+
+#[test]
+fn a_busy_topic_stays_proven_on_a_link_that_keeps_up() {
+    let (mut world, timeline) = following();
+    for _ in 0..300 {
+        world.publish(OWNER, 0, 1);
+        world.run_for(25 * MS);
+        assert_eq!(world.screen(timeline).unproven, None);
+    }
+    no_violation(&world);
 }
 
 #[test]
