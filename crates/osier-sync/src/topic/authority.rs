@@ -1,4 +1,4 @@
-//! Who is trusted, who may write, and who may receive a topic. The store judges each entry of an open space by itself.
+//! Who is trusted, who may write, and who may receive a topic. The store applies grants to the entries that arrive.
 //!
 //! It owns the trust list, and either the owner's control records or the roster of a closed space. In a closed topic, every
 //! trusted node is one that the roster admits, unless that admits nobody, as on a node without a roster.
