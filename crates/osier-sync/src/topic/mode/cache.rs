@@ -22,7 +22,6 @@ use crate::{
 };
 
 #[derive(Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct Cache {
     pub(super) demand: Demand,
     /// Whether the store has been turned into a cache.
