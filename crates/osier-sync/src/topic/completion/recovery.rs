@@ -5,7 +5,7 @@
 //! also ends it by reading its bucket, meeting its members and accounting for the other archives.
 
 use osier_core::{Currency, NodeId, Timestamp};
-use osier_policy::{Account, Heard, Proof, confirming_archive, no_provider_at};
+use osier_policy::{Account, Heard, Outcome, Proof, confirming_archive, no_provider_at};
 use osier_session::MissingText;
 
 use crate::{
@@ -55,8 +55,11 @@ impl Completion {
             .collect();
         // Earlier sessions were with the store as it was before the loss, so they prove nothing.
         for node in &unmet {
-            base.peer_mut(*node, cx.now)
-                .invalidate(Invalidation::Obsolete);
+            let peer = base.peer_mut(*node, cx.now);
+            // One that is about to be asked keeps its turn, or a series of recoveries would put it off forever.
+            if *peer.reported_outcome() != Outcome::Unasked {
+                peer.invalidate(Invalidation::Obsolete);
+            }
         }
         // With nobody new to wait for, a report that is due must not be put off (`POL-17`).
         let is_new =
@@ -215,7 +218,7 @@ mod tests {
     use crate::{
         fixture::{Fixture, MEMBER, OWNER, at, node},
         input::SessionKey,
-        topic::peers::session::SessionStart,
+        topic::{links, peers::session::SessionStart},
     };
 
     #[test]
@@ -228,6 +231,24 @@ mod tests {
         let history = &completion.history;
         assert!(!history.vouches_for_itself(&base) && history.holds_writes());
         assert_ne!(history.ledger().store(), store);
+    }
+
+    /// `POL-17`: without an archive in reach, each checkpoint of a lost disk begins another.
+    #[test]
+    fn a_series_of_recoveries_does_not_postpone_the_next_session() {
+        let mut fixture = Fixture::new(MEMBER, Writing::Open);
+        let (mut base, mut completion) = fixture.parts();
+        links::add_neighbor(
+            &mut base,
+            &mut completion.history,
+            node(OWNER),
+            &mut fixture.cx(),
+        );
+        completion.begin_recovery(&mut base, &mut fixture.cx());
+        let first = base.peers[&node(OWNER)].retry_at();
+        assert!(first.is_some());
+        completion.begin_recovery(&mut base, &mut fixture.cx());
+        assert_eq!(base.peers[&node(OWNER)].retry_at(), first);
     }
 
     /// `POL-17`.
