@@ -6,7 +6,7 @@ use osier_core::{EntryHash, Head, TopicId, limit::CHECKPOINT_TIPS_MAX};
 use osier_store::{
     Batch, Committed, CommittedTopic, ControlRow, Retention, Store, StoreError, Unreplicated,
 };
-use osier_sync::{Commit, DiskError, PruneReport, TopicReport};
+use osier_sync::{Commit, DiskError, PruneReport, Pruning, TopicReport};
 
 use crate::{
     load::read_heads,
@@ -89,7 +89,7 @@ impl Committer {
         let topic = merge.topic(commit.topic);
         let mut removed = Vec::new();
         let mut missed = false;
-        if commit.prunes
+        if commit.pruning == Pruning::AtOnce
             && let Err(error) = self.prune_fully(commit, topic, now_ms)
         {
             tracing::warn!(topic = ?commit.topic, %error, "cannot prune");
@@ -98,7 +98,9 @@ impl Committer {
         // one commit goes with the topic's last, so that it is reported once.
         if part.last {
             // A prune that fails is tried again with later entries.
-            if let Err(error) = self.prune(commit, topic, now_ms) {
+            if commit.pruning != Pruning::Never
+                && let Err(error) = self.prune(commit, topic, now_ms)
+            {
                 tracing::warn!(topic = ?commit.topic, %error, "cannot prune");
             }
             removed = std::mem::take(&mut topic.removed);

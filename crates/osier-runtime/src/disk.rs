@@ -302,7 +302,7 @@ mod tests {
     fn commit(batch: u64, entries: usize) -> Commit {
         let mut chain = Chain::new(batch);
         Commit {
-            prunes: false,
+            pruning: osier_sync::Pruning::Periodically,
             spared: None,
             cache: None,
             batch: BatchId(batch),

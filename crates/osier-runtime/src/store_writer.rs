@@ -165,7 +165,7 @@ mod tests {
 
     fn commit(batch: u64, entries: Vec<osier_core::Verified<osier_core::Entry>>) -> Commit {
         Commit {
-            prunes: false,
+            pruning: osier_sync::Pruning::Periodically,
             spared: None,
             cache: None,
             batch: BatchId(batch),

@@ -79,7 +79,7 @@ pub use inspection::{Inspected, Inspection};
 pub use osier_policy::{AccessList, Archived};
 pub use osier_policy::{Rank, Rule, RuleTextInvalid};
 pub use output::{
-    AdmitSession, Commit, ControlRecord, OpenSession, Output, ReadBucket, Reply, Request,
+    AdmitSession, Commit, ControlRecord, OpenSession, Output, Pruning, ReadBucket, Reply, Request,
 };
 pub use review::Reviewed;
 pub use session_driver::{Capacity, SessionAction, SessionCommand, SessionDriver, SessionInput};

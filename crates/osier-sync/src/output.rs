@@ -157,13 +157,22 @@ pub struct Commit {
     /// The first local entry that a replay node must keep because it has no known replica
     /// (`STO-12`).
     pub unreplicated: Option<(NodeId, Seq)>,
-    /// Whether the store must prune all that it can before it reports this commit (`SES-30`).
-    pub prunes: bool,
+    pub pruning: Pruning,
     /// This node, if the commit may revoke its entries (`ENT-211`).
     pub spared: Option<NodeId>,
     /// A change to a light node's cache. Such a commit must not be merged with others.
     pub cache: Option<CacheEdit>,
     pub notes: Vec<Note>,
+}
+
+/// What a commit asks of a store that keeps only recent history.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Pruning {
+    /// Only a refresh removes entries from a light node, because it offers them to an archive first (`LGT-18`).
+    Never,
+    Periodically,
+    /// All that it can, before it reports the commit (`SES-30`).
+    AtOnce,
 }
 
 impl Commit {

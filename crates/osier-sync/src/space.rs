@@ -33,7 +33,7 @@ use crate::{
     cuts::CutQuestion,
     input::{AskId, BatchId, CommandId, DiskError, SessionEvent, SessionKey},
     inspection::{Inspection, Question},
-    output::{Commit, Output},
+    output::{Commit, Output, Pruning},
     schedule::TopicTimer,
     space::{
         base::SpaceBase,
@@ -397,7 +397,7 @@ impl Space {
             control: Vec::new(),
             trust: None,
             unreplicated: None,
-            prunes: false,
+            pruning: Pruning::Never,
             spared: None,
             cache: None,
             notes: vec![Note::Roster(RosterStep {

@@ -32,7 +32,7 @@ use crate::{
 fn stamp(base: &Base, wall: Timestamp) -> Timestamp {
     let floor = match base.commits.held().summary.coverage {
         // A cache keeps its writes below its floor, which may lie in the future. Until its first refresh,
-        // a light node's store prunes like any other.
+        // a light node's store keeps any floor that it has from its time as a replay node.
         _ if is_stored_as_cache(base) || base.mode.light().is_some() && base.commits.is_whole() => {
             return wall;
         }

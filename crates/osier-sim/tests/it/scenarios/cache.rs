@@ -40,6 +40,25 @@ fn has_whole_history(world: &World) -> bool {
         .is_complete()
 }
 
+/// `LGT-18`: the author of these messages is gone, so the light node has the only copies.
+#[test]
+fn a_light_node_that_has_yet_to_reach_an_archive_prunes_nothing() {
+    let mut world = world(one_archive());
+    world.start(LIGHT);
+    // It joins the swarm only for a window that has failed.
+    world.open_timeline(LIGHT, 0, None, 50);
+    world.run_for(30 * SEC);
+    let mut gone = Chain::in_topic(10_000, world.topic(0));
+    gone.at(world.wall(LIGHT).as_millis() - 60_000);
+    world.deliver(LIGHT, [gone.next(b"first"), gone.next(b"second")]);
+    for _ in 0..3 * KEPT {
+        world.run_for(10 * MS);
+        world.publish(LIGHT, 0, 1);
+    }
+    world.start(OWNER);
+    reaches(&mut world, OWNER, 3 * KEPT + 2, 90 * SEC);
+}
+
 fn restore_the_owner(world: &mut World) {
     world.stop(OWNER);
     world.restore(OWNER);

@@ -8,7 +8,7 @@ use crate::{
     context::Context,
     input::CommandId,
     limit::{COMPLETE_SAVE_EVERY_MS, PEER_SAVE_DELAY},
-    output::{Commit, Output},
+    output::{Commit, Output, Pruning},
     schedule::TopicTimer,
     tips::ChainLink,
     topic::{
@@ -119,9 +119,12 @@ impl History {
             notes.extend(ledger_notes);
             ledger = Some(write);
         }
-        let prunes = match &origin {
-            Origin::Session((peer, key), ..) => base.peers.fetch_of(*peer) == Some(*key),
-            _ => false,
+        let pruning = match &origin {
+            _ if base.mode.light().is_some() => Pruning::Never,
+            Origin::Session((peer, key), ..) if base.peers.fetch_of(*peer) == Some(*key) => {
+                Pruning::AtOnce
+            }
+            _ => Pruning::Periodically,
         };
         let control = base.authority.control_records(&entries);
         if !control.is_empty() && !matches!(origin, Origin::Own(..)) {
@@ -164,7 +167,7 @@ impl History {
             control,
             trust,
             unreplicated: self.unreplicated(base),
-            prunes,
+            pruning,
             cache,
             notes,
         }));
