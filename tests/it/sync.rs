@@ -14,6 +14,7 @@ pub(crate) mod light;
 pub(crate) mod local_network;
 pub(crate) mod lost_server;
 mod members;
+mod names;
 pub(crate) mod outage;
 mod relay_proxy;
 pub(crate) mod replay;

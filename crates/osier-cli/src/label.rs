@@ -1,12 +1,16 @@
 //! Topic labels from API responses, so that a command resolves a name as the node does.
 
-use osier::TopicLabel;
+use osier::{TopicLabel, internal::FIRST_TOPIC};
 use osier_api::{Spaces, Topic, Topics, hex};
 
 /// The topics that can receive Nostr events: all except the control topics of spaces.
 pub(crate) fn without_spaces(topics: &Topics, spaces: &Spaces) -> Vec<TopicLabel> {
     let mut topics = labels(topics);
     topics.retain(|topic| spaces.spaces.iter().all(|space| space.id != hex(topic.id)));
+    for topic in topics.iter_mut().filter(|topic| topic.name != FIRST_TOPIC) {
+        let mut listed = spaces.spaces.iter().flat_map(|space| &space.state.topics);
+        topic.yields &= !listed.any(|other| other.name == topic.name && other.id != hex(topic.id));
+    }
     topics
 }
 

@@ -13,7 +13,7 @@ use crate::{
 const PREFIX_DIGITS_MIN: usize = 4;
 
 pub(crate) fn topic(osier: &Osier, named: &str) -> ApiResult<Topic> {
-    Ok(osier.topic(among(&osier.topic_labels()?, named)?)?)
+    Ok(osier.topic(among(&osier.labels_for(named)?, named)?)?)
 }
 
 pub(crate) fn space(osier: &Osier, named: &str) -> ApiResult<Space> {

@@ -9,6 +9,7 @@
 //! | `roster` | the state after a chain of records, and which record may follow |
 //! | `log` | which chain a node follows, what it has lost, and whom it may serve |
 //! | `sequencer` | which record to write |
+//! | `name` | which names look alike |
 //! | `exchange` | what two nodes say to each other about a roster |
 //! | `journal` | how a store keeps a log |
 //! | `grant`, `refusal`, `signatures`, `limit` | small shared types and bounds |
@@ -20,6 +21,7 @@ mod grant;
 mod journal;
 pub mod limit;
 mod log;
+mod name;
 mod record;
 mod refusal;
 mod request;
@@ -34,6 +36,7 @@ pub use exchange::{Exchange, Handover, LinkProof, Submission};
 pub use grant::Grant;
 pub use journal::{JournalDamaged, Staged};
 pub use log::{Bringer, Dropped, Halt, Log, LostCut, Position, Recipient, Rejection};
+pub use name::Appearance;
 pub use record::{Body, DeviceCut, Record};
 pub use refusal::{Limited, LinkEnd, Refusal};
 pub use request::Request;

@@ -50,7 +50,7 @@ pub enum Refusal {
     DeviceBound(MemberId),
     #[error("this device has left or was removed; ask an admin for a new invite with one use")]
     DeviceRemoved,
-    #[error("the space has a topic of this name; choose another")]
+    #[error("the space has a topic of this name, or of one that looks like it; choose another")]
     NameUsed,
     #[error("all members read this topic, so it has no list of readers")]
     NotPrivate,

@@ -4,8 +4,10 @@ use osier_core::{Cut, NodeId, NodeSecret, Timestamp, TopicId};
 
 use crate::{
     amendment::Amendment,
+    change::Change,
     limit::RECORD_SPANS_MAX,
     log::{Log, Rejection},
+    name::Appearance,
     record::{DeviceCut, Record},
     refusal::{Limited, Refusal},
     request::Request,
@@ -41,12 +43,26 @@ impl Sequencer<'_> {
         self.require_office()?;
         let roster = self.log.roster();
         let cuts = cuts_of(&roster.permit(request, self.now)?.writers, cut_of);
+        self.require_distinct_name(request.change())?;
         let place = (roster.head(), self.now);
         let record = Record::of_change(self.secret, place, request.clone(), cuts);
         if record.is_extended() && !roster.is_upgraded() {
             return Err(Refusal::NeedsUpgrade);
         }
         Ok(Sequenced::New(record))
+    }
+
+    fn require_distinct_name(&self, change: &Change) -> Result<(), Refusal> {
+        let (name, renamed) = match change {
+            Change::CreateTopic(topic) => (Appearance::of(&topic.name), None),
+            Change::RenameTopic { topic, name } => (Appearance::of(name), Some(topic)),
+            _ => return Ok(()),
+        };
+        let mut topics = self.log.roster().topics().iter();
+        if topics.any(|(id, topic)| Some(id) != renamed && name.is_like(&topic.name)) {
+            return Err(Refusal::NameUsed);
+        }
+        Ok(())
     }
 
     /// The chains that [`Self::sequence`] would ask for. A request that it refuses has none.

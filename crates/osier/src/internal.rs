@@ -17,5 +17,6 @@ pub use redb;
 pub use crate::{
     leftover::LastCopies,
     light::{JoinRole, JoinRoleTextInvalid},
+    resolve::FIRST_TOPIC,
     space::RosterAccess,
 };

@@ -6,6 +6,9 @@ use parking_lot::Mutex;
 
 use crate::{error::Result, node::Osier, page};
 
+/// The topic that the command `osier` creates at a node's first start.
+pub const FIRST_TOPIC: &str = "lobby";
+
 /// What a topic can be named by.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[doc(hidden)]
@@ -86,10 +89,76 @@ impl Osier {
         let mut labels = self.cached_labels(store.topics_version())?;
         // Only a topic that shares its name is worth a look into the store.
         let namesakes = labels.chunk_by_mut(|a, b| a.name == b.name);
-        for label in namesakes.filter(|group| group.len() > 1).flatten() {
-            label.yields = label.owned && page::view(&store, label.id)?.summary().set.count() == 0;
+        for group in namesakes.filter(|group| group.len() > 1) {
+            let ids: Vec<TopicId> = group.iter().map(|label| label.id).collect();
+            for label in group {
+                label.yields = label.owned
+                    && page::view(&store, label.id)?.summary().set.count() == 0
+                    && (label.name == FIRST_TOPIC || !self.has_listed_namesake(label.id, &ids)?);
+            }
         }
         Ok(labels)
+    }
+
+    /// Like [`Osier::topic_labels`], without those that `named` does not mean: a topic that its space has removed in
+    /// favour of a namesake, and those that only resemble a private one.
+    ///
+    /// # Errors
+    /// If the store cannot be read.
+    #[doc(hidden)]
+    pub fn labels_for(&self, named: &str) -> Result<Vec<TopicLabel>> {
+        let mut labels = self.topic_labels()?;
+        let namesakes = labels.iter().filter(|label| label.name == named);
+        let namesakes: Vec<TopicId> = namesakes.map(|label| label.id).collect();
+        if namesakes.len() > 1 {
+            let mut removed = Vec::new();
+            for id in &namesakes {
+                removed.extend(self.is_removed(*id)?.then_some(*id));
+            }
+            if removed.len() < namesakes.len() {
+                labels.retain(|label| !removed.contains(&label.id));
+            }
+        } else if namesakes.is_empty()
+            && named.parse::<TopicId>().is_err()
+            && self.is_name_in_a_roster(named)?
+        {
+            // The person may mean that private topic, and its text must not go to a public one.
+            let loose = loosely(named);
+            labels.retain(|label| loosely(&label.name) != loose);
+        }
+        Ok(labels)
+    }
+
+    /// A person has chosen to join any other topic, but those of a space come unasked.
+    fn has_listed_namesake(&self, topic: TopicId, namesakes: &[TopicId]) -> Result<bool> {
+        for other in namesakes.iter().filter(|other| **other != topic) {
+            if self.listed_in(*other)?.is_some() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    fn is_removed(&self, id: TopicId) -> Result<bool> {
+        if self.listed_in(id)?.is_some() {
+            return Ok(false);
+        }
+        let topic = self.topic(id)?;
+        for space in self.spaces()? {
+            if space.has_ever_listed(&topic)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    fn is_name_in_a_roster(&self, name: &str) -> Result<bool> {
+        for space in self.spaces()? {
+            if space.has_topic_named(name)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     fn cached_labels(&self, version: u64) -> Result<Vec<TopicLabel>> {

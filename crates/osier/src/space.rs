@@ -8,6 +8,7 @@ mod cursor;
 mod grants;
 mod membership;
 mod messages;
+mod naming;
 mod watch;
 
 use std::{
@@ -26,6 +27,7 @@ pub use grants::GrantScope;
 pub use messages::{SpaceMessage, SpaceMessageWatch, SpaceUpdate};
 use osier_core::{Control, Manifest, Role, Ticket, TopicId, Writing};
 use osier_policy::{SpaceManifest, TopicHistory};
+use osier_roster::Appearance;
 use osier_runtime::{NodeError, is_space};
 use osier_status::CommandError;
 use osier_task::AbortHandle;
@@ -250,18 +252,14 @@ impl Space {
     /// In a closed space, any admin can. All members read the topic, and [`Writing::Granted`] lets only admins write.
     ///
     /// # Errors
-    /// As [`Space::add`] and [`Osier::create_topic`], or if the space lists a topic of this name.
+    /// As [`Space::add`] and [`Osier::create_topic`], or if the space lists a topic whose name looks like this one.
     pub async fn create_topic(&self, writing: Writing, name: &str) -> Result<Topic> {
         if self.is_closed() {
             return self.create_closed_topic(writing, name, None).await;
         }
         let ticket = self.node.new_ticket(writing, name)?;
         self.as_owner(move |space| async move {
-            let name = ticket.name();
-            if space.listed()?.iter().any(|listed| listed.name() == name) {
-                let cause = format!("the space {:?} has a topic {name:?} already", space.name());
-                return Err(NodeError::Command(CommandError::Invalid(cause)).into());
-            }
+            space.require_distinct_name(ticket.name(), &space.listed()?)?;
             let topic = space.node.join_planned(&ticket, JoinPlan::CREATE).await?;
             if let Err(error) = space.list(&topic).await {
                 // Nobody knows of the topic, and a second attempt would make a namesake.
@@ -279,7 +277,7 @@ impl Space {
     ///
     /// # Errors
     /// If this node does not own the space, the list is full, or the disk fails. Also if the space is closed, or the
-    /// topic belongs to one that is.
+    /// topic belongs to one that is, or its name looks like another on the list without being the same.
     pub async fn add(&self, topic: &Topic) -> Result<u64> {
         if self.is_closed() {
             return Err(Error::invalid(
@@ -294,8 +292,28 @@ impl Space {
             )));
         }
         let topic = topic.clone();
-        self.as_owner(move |space| async move { space.list(&topic).await })
-            .await
+        self.as_owner(move |space| async move {
+            // Earlier releases list namesakes. Their name is refused as ambiguous wherever it is typed.
+            let listed = space.listed()?;
+            if listed.iter().all(|other| other.name() != topic.name()) {
+                space.require_distinct_name(topic.name(), &listed)?;
+            }
+            space.list(&topic).await
+        })
+        .await
+    }
+
+    fn require_distinct_name(&self, name: &str, listed: &[Ticket]) -> Result<()> {
+        let appearance = Appearance::of(name);
+        let Some(other) = listed.iter().find(|other| appearance.is_like(other.name())) else {
+            return Ok(());
+        };
+        let cause = format!(
+            "the space {:?} has a topic {:?} already; choose a name that looks different",
+            self.name(),
+            other.name()
+        );
+        Err(NodeError::Command(CommandError::Invalid(cause)).into())
     }
 
     /// Takes a topic off the list. Nodes that have joined it keep it, and it keeps its grants.

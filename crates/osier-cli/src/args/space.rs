@@ -49,7 +49,7 @@ pub(crate) enum SpaceCommand {
     Topic {
         /// Space: name, id or id prefix
         space: String,
-        /// Display name, which no other topic of the space may have
+        /// Display name, which must look different from the others in the space
         name: String,
         /// Who may write: open (whoever has the ticket) or granted (this node, and nodes that it
         /// grants); in a closed space, its readers or only admins; it cannot be changed later

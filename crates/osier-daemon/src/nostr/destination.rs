@@ -1,9 +1,8 @@
 //! Resolves the topic names in the relay settings, for the relay and for `osier nostr`.
 
+/// As the default of `relay.topic`, it is allowed not to exist.
+pub use osier::internal::FIRST_TOPIC;
 use osier::{Osier, TopicId, TopicLabel, Unresolved};
-
-/// Created on first start. As the default of `relay.topic`, it is allowed not to exist.
-pub const FIRST_TOPIC: &str = "lobby";
 
 /// The topics that can receive events: all except the control topics of spaces, and the topics of closed ones.
 pub(crate) fn candidates(osier: &Osier) -> osier::Result<Vec<TopicLabel>> {

@@ -201,7 +201,7 @@ impl Space {
     pub(super) async fn join_listed(&self, listed: &Ticket) -> Result<Topic> {
         if let Ok(known) = self.node.topic(listed.topic()) {
             if known.ticket.closed_space() == listed.closed_space() {
-                return Ok(known);
+                return self.with_present_name(known, listed.name()).await;
             }
             // Ids are hashes, so this is an empty space that somebody has made up with the topic's id.
             let Some(made_up) = known

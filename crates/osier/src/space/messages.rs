@@ -40,6 +40,16 @@ pub struct SpaceMessage {
     pub phase: EntryPhase,
 }
 
+impl SpaceUpdate {
+    pub(super) fn topic_mut(&mut self) -> Option<&mut Topic> {
+        match self {
+            Self::Event(_) => None,
+            Self::Message(message) => Some(&mut message.topic),
+            Self::Retracted(topic, _) | Self::Gap(topic) => Some(topic),
+        }
+    }
+}
+
 impl Space {
     /// Like [`Space::watch`], and also delivers each message that arrives from now on in any listed
     /// topic. A topic that is listed later is delivered from its first message.

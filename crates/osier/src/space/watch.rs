@@ -351,7 +351,18 @@ impl SpaceWatch {
             }
             Change::Access(id) if id == self.space.id() => self.space.copy_after_fork()?,
             Change::Access(_) => {}
-            Change::Update(id, cursor, update) if self.is_listed(id) => {
+            Change::Update(id, cursor, mut update) if self.is_listed(id) => {
+                // The topic's stream has the handle from before any rename.
+                if let Some(topic) = update.topic_mut()
+                    && self
+                        .observed
+                        .names
+                        .get(&id)
+                        .is_some_and(|name| name != topic.name())
+                    && let Ok(renamed) = self.space.node.topic(id)
+                {
+                    *topic = renamed;
+                }
                 self.delivered.set(id, cursor);
                 if let (Some(retractions), SpaceUpdate::Message(message)) =
                     (&mut self.retractions, &*update)

@@ -6,11 +6,10 @@ use std::{
     time::Duration,
 };
 
-use osier_core::TopicId;
 use osier_runtime::{Rosters, uses_relays};
 use tokio::sync::watch;
 
-use crate::{Error, Osier, Result, Space, node::Inner, page::blocking, topic::with_addresses};
+use crate::{Error, Osier, Result, Space, node::Inner, topic::with_addresses};
 
 /// The wait after a topic could not be joined, as on a full disk.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
@@ -85,24 +84,8 @@ impl Space {
             node.adopt_relays(&ticket, uses_relays(&record)).await;
         }
         for listed in self.listed()? {
-            if self.join_listed(&listed).await?.name() != listed.name() {
-                self.store_name(listed.topic(), listed.name()).await?;
-            }
+            self.join_listed(&listed).await?;
         }
-        Ok(())
-    }
-
-    /// The engine does not use the name, so the topic stays open.
-    async fn store_name(&self, id: TopicId, name: &str) -> Result<()> {
-        let _guard = self.node.inner.lock_topic(id).await;
-        let store = self.node.inner.store()?;
-        let Some(mut record) = store.topic(id)? else {
-            return Ok(());
-        };
-        let renamed = osier_runtime::topic_ticket(&record)?.sibling(id, name)?;
-        record.ticket = renamed.to_string().into_bytes();
-        blocking(move || Ok(store.set_topic(id, &record)?)).await?;
-        self.node.inner.topics_changed();
         Ok(())
     }
 }

@@ -149,6 +149,35 @@ async fn a_private_topic_goes_to_its_readers_alone() {
     club.close(&[&member.node]).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stream_follows_a_rename() {
+    let club = Club::found().await;
+    let member = club.admit("member").await;
+    shows(&member.topic("general").await, &[]).await;
+    let mut watch = member.space.watch_messages().await.unwrap();
+    let general = club.owner.topic("general").await;
+    club.owner
+        .space
+        .rename_topic(general.id(), "square")
+        .await
+        .unwrap();
+    let names = async {
+        loop {
+            match watch.next().await.unwrap() {
+                SpaceUpdate::Event(osier::SpaceEvent::State(state))
+                    if state.topics[0].name == "square" =>
+                {
+                    general.publish("hello").await.unwrap();
+                }
+                SpaceUpdate::Message(message) => return message.topic.name().to_owned(),
+                _ => {}
+            }
+        }
+    };
+    assert_eq!(in_time("the new name", names).await, "square");
+    club.close(&[&member.node]).await;
+}
+
 async fn next_retraction(watch: &mut SpaceMessageWatch) -> osier::EntryHash {
     loop {
         if let SpaceUpdate::Retracted(_, hash) = watch.next().await.expect("the node runs") {
