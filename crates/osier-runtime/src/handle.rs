@@ -18,7 +18,9 @@ use osier_roster::{Log, Server};
 use osier_session::{BucketMarker, Demand, HostRequest, StorePoint, View};
 use osier_status::{CompletionDetail, PassedOn, TopicState};
 use osier_store::{Store, TopicRecord};
-use osier_sync::{BucketStatement, CommandId, Input, Rank, Reply, RosterCommand, Rule, Wanted};
+use osier_sync::{
+    BucketStatement, CommandId, Input, Overwrite, Rank, Reply, RosterCommand, Rule, Wanted,
+};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -219,7 +221,30 @@ impl Node {
             kind,
             entries,
         };
-        match self.request(publish).await? {
+        self.write(publish).await
+    }
+
+    /// Like [`Node::publish`], for the items of one value.
+    pub async fn set_value(
+        &self,
+        topic: TopicId,
+        items: Vec<Bytes>,
+        overwrite: Overwrite,
+    ) -> Result<Vec<EntryHash>, NodeError> {
+        let set = |command| Input::SetValue {
+            command,
+            topic,
+            items,
+            overwrite: Box::new(overwrite),
+        };
+        self.write(set).await
+    }
+
+    async fn write(
+        &self,
+        input: impl FnOnce(CommandId) -> Input,
+    ) -> Result<Vec<EntryHash>, NodeError> {
+        match self.request(input).await? {
             Reply::Published(hashes) => Ok(hashes),
             Reply::Done | Reply::PassedOn(_) | Reply::Recorded(_) => Ok(Vec::new()),
         }

@@ -112,10 +112,10 @@ pub use message::{
 pub use offer::{Offer, OfferClient, OfferProvider, OfferScope};
 pub use osier_core::StoreId;
 pub use osier_view::{
-    CacheEdit, Copies, Demand, Hole, LogPage, LogRow, Lsn, Mark, MarkRange, MarkTextInvalid,
-    MissingText, Offloaded, Omitted, Outline, OwnBudget, QuarantineEdit, Revoked, RowPage, Source,
-    StorePoint, Summary, Token, Uncached, ValueRow, View, ViewError, cache_coverage, is_message,
-    range_item, tips_of,
+    CacheEdit, Copies, Demand, Hole, LinkedDevices, LogPage, LogRow, Lsn, Mark, MarkRange,
+    MarkTextInvalid, Members, MissingText, Offloaded, Omitted, Outline, OwnBudget, QuarantineEdit,
+    Revoked, RowPage, Source, StorePoint, Summary, Token, Uncached, ValueRow, View, ViewError,
+    cache_coverage, is_message, range_item, tips_of,
 };
 pub use output::{ClientEnd, CutReason, Ingest, ProviderEnd, SessionOutput, Started};
 pub use peer_address::PeerAddress;
@@ -136,7 +136,7 @@ pub use subscription::{
 };
 pub use token::{ResumePoint, TokenSeal};
 pub use unread::{ReadMark, ReadMarkTextInvalid, UnreadCount, UnreadQuery};
-pub use value::{Labelled, Lookup, Subjects, ValueQuery, ValueSet, withheld_labels};
+pub use value::{Labelled, LatestValues, Lookup, Subjects, ValueQuery, ValueSet, withheld_labels};
 pub use version::{
     CAPABILITY_AUDIT, RequestKind, WIRE_NUMBER_MAX, WIRE_VERSION, WIRE_VERSION_1, WIRE_VERSION_2,
 };

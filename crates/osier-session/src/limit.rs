@@ -189,7 +189,7 @@ pub const EXCERPT_GRANTS_MAX: usize = 64;
 /// Holes in an excerpt's marker, which must fit an envelope. With more, the excerpt proves nothing.
 pub const EXCERPT_HOLES_MAX: usize = 512;
 
-/// How many of a subject's values an answer has. The first may exceed the bytes.
+/// How many of a subject's values an answer has. The newest comes on top of the bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ValueQuota {
     pub values: u32,
@@ -213,6 +213,12 @@ pub const FAVOURED_VALUES: ValueQuota = ValueQuota {
     values: 200,
     bytes: 192 * 1024,
 };
+
+/// An answer also has entries that no longer count: as many as it has room for values, in this part of their bytes.
+pub const OUTDATED_BYTES_DIVISOR: usize = 4;
+
+/// Entries dated in the future that a write of a value reads. With more, it scans its subject's index instead.
+pub const FUTURE_ENTRIES_READ_MAX: u64 = 64;
 
 /// Values that a cache holds for each message that it has room for. After more, it holds fewer messages.
 pub const CACHE_VALUES_PER_MESSAGE: u64 = 8;

@@ -16,7 +16,7 @@ use crate::{
     marker::{HistorySyncComplete, HistorySyncCompleteV1, HistorySyncFailed},
     offer::Offer,
     peer_address::PeerAddress,
-    refresh::{ChainSpan, Receipt, Refresh, RefreshMarker, SpanContent},
+    refresh::{ChainSpan, Digest, Receipt, Refresh, RefreshMarker, SpanContent},
     roster::RosterPart,
     subscription::{Listing, Notice, Update},
     version::{RequestKind, STORE_RETRY_AFTER_MS},
@@ -101,6 +101,8 @@ pub enum Message {
     Audited(Vec<SpanContent>),
     /// Client: entries that the sequencer may want.
     Offer(Offer),
+    /// Provider, before its `QueryEnd`: for each omission in that, the values that are left out.
+    Omitted(Vec<Digest>),
 }
 
 /// A client's request (`SES-2`).

@@ -350,6 +350,7 @@ impl ProviderSession {
             | Message::Version(_)
             | Message::Audit(_)
             | Message::Offer(_)
+            | Message::Omitted(_)
             | Message::Audited(_)
             | Message::Failed(_) => Err(self.unexpected(name)),
         }

@@ -3,11 +3,11 @@
 //! A date cannot say what is new, because a message that was written offline arrives with an old one. A
 //! position in a log can, but only in the store that it comes from.
 
-use std::{fmt, str::FromStr};
+use std::{collections::BTreeSet, fmt, str::FromStr};
 
-use osier_core::{EntryHash, NodeId, StoreId, Timestamp};
+use osier_core::{EntryHash, NodeId, Seq, StoreId, Timestamp};
 use osier_reconcile::Bound;
-use osier_view::{Lsn, Outline, View, ViewError};
+use osier_view::{Lsn, Members, Outline, OutlineAuthor, View, ViewError, tips_of};
 use serde::{Deserialize, Serialize};
 
 use crate::limit::{READ_MARK_POSITIONS_MAX, UNREAD_COUNTED_MAX, UNREAD_EXAMINED_MAX};
@@ -69,6 +69,12 @@ impl ReadMark {
         Self { time, positions }
     }
 
+    /// For a window that does not show how far any log has been read. Even an empty one does not say that nothing has.
+    #[doc(hidden)]
+    pub fn by_date(time: Timestamp) -> Self {
+        Self::new(time.max(Timestamp::from_millis(1)), Vec::new())
+    }
+
     #[doc(hidden)]
     pub const fn has_position(&self) -> bool {
         !self.positions.is_empty()
@@ -97,8 +103,10 @@ impl UnreadQuery {
         store: Option<StoreId>,
         reader: NodeId,
     ) -> Result<UnreadCount, ViewError> {
+        let members = view.linked_devices()?;
         let mut tally = Tally {
-            own: view.devices_of_member(reader)?,
+            own: members.devices(members.member(reader)),
+            own_entries: None,
             limit: self.limit.min(UNREAD_COUNTED_MAX),
             examined: 0,
             found: UnreadCount::default(),
@@ -110,11 +118,47 @@ impl UnreadQuery {
         }
         Ok(tally.found)
     }
+
+    /// Whether a count has stopped short of the limit, so that it says little of how many there are.
+    pub fn was_given_up(&self, found: UnreadCount) -> bool {
+        found.has_more && found.count < self.limit.min(UNREAD_COUNTED_MAX)
+    }
+}
+
+/// The newest entries of the reader's devices, by which it recognises its offloaded messages.
+struct OwnEntries {
+    hashes: BTreeSet<EntryHash>,
+    /// It has all from this position on.
+    from: Lsn,
+}
+
+impl OwnEntries {
+    fn read(view: &dyn View, devices: &[NodeId]) -> Result<Self, ViewError> {
+        let mut own = Self {
+            hashes: BTreeSet::new(),
+            from: Lsn::START,
+        };
+        for device in devices {
+            let last = tips_of(view, *device)?
+                .iter()
+                .map(|tip| tip.seq.get())
+                .max();
+            let after = Seq::new(last.unwrap_or(0).saturating_sub(UNREAD_EXAMINED_MAX.into()));
+            let chain = view.chain(device, after, UNREAD_EXAMINED_MAX as usize)?;
+            if let (Some(_), Some((_, first))) = (after, chain.first()) {
+                own.from = own.from.max(view.place(first)?.unwrap_or_default());
+            }
+            own.hashes.extend(chain.into_iter().map(|(_, hash)| hash));
+        }
+        Ok(own)
+    }
 }
 
 struct Tally {
     /// The reader's devices.
     own: Vec<NodeId>,
+    /// Read when the first offloaded message is met.
+    own_entries: Option<OwnEntries>,
     limit: u32,
     examined: u32,
     found: UnreadCount,
@@ -127,7 +171,7 @@ impl Tally {
             let Some(last) = page.last() else { break };
             after = last.position;
             for outline in &page {
-                self.add(outline);
+                self.add(view, outline)?;
             }
         }
         Ok(())
@@ -150,24 +194,38 @@ impl Tally {
                     continue;
                 };
                 for outline in &view.outlines(Lsn::new(position.get() - 1), 1)? {
-                    self.add(outline);
+                    self.add(view, outline)?;
                 }
             }
         }
         Ok(())
     }
 
-    fn add(&mut self, outline: &Outline) {
-        let is_own = outline
-            .author
-            .is_some_and(|author| self.own.contains(&author));
-        let is_unread = outline.is_readable && !is_own;
+    fn add(&mut self, view: &dyn View, outline: &Outline) -> Result<(), ViewError> {
         self.examined += 1;
-        if self.examined > UNREAD_EXAMINED_MAX || (is_unread && self.found.count == self.limit) {
-            self.found.has_more = true;
-        } else if is_unread {
-            self.found.count += 1;
+        self.found.has_more |= self.examined > UNREAD_EXAMINED_MAX;
+        if self.found.has_more || !outline.is_readable {
+            return Ok(());
         }
+        match self.is_own(view, outline)? {
+            Some(true) => {}
+            Some(false) if self.found.count < self.limit => self.found.count += 1,
+            Some(false) | None => self.found.has_more = true,
+        }
+        Ok(())
+    }
+
+    /// `None` if finding out would take too long.
+    fn is_own(&mut self, view: &dyn View, outline: &Outline) -> Result<Option<bool>, ViewError> {
+        let hash = match outline.author {
+            OutlineAuthor::Known(author) => return Ok(Some(self.own.contains(&author))),
+            OutlineAuthor::Offloaded(hash) => hash,
+        };
+        let own = match &mut self.own_entries {
+            Some(own) => own,
+            unread => unread.insert(OwnEntries::read(view, &self.own)?),
+        };
+        Ok((outline.position >= own.from).then(|| own.hashes.contains(&hash)))
     }
 }
 

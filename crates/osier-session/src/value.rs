@@ -4,20 +4,29 @@
 //! | --- | --- |
 //! | this one | a value, and the values of one subject |
 //! | `lookup` | which of a subject's values an answer has |
+//! | `share` | how its members share the room in it |
+//! | `latest` | which stored values a new one must be dated after |
 
+mod latest;
 mod lookup;
+mod share;
 #[cfg(test)]
 mod tests;
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use bytes::Bytes;
 use osier_core::{
     DropReason, Entry, EntryHash, Label, NodeId, Retraction, Seq, Slot, SubjectId, ValueContent,
     Verified,
 };
 use osier_view::{Lsn, Mark, ValueRow};
 
-pub use self::lookup::{Lookup, ValueQuery, withheld_labels};
+pub use self::{
+    latest::LatestValues,
+    lookup::{Lookup, ValueQuery, withheld_labels},
+};
+use crate::refresh::Digest;
 
 /// An entry with a valid label.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,9 +42,11 @@ pub struct ValueSet {
     /// Who wrote the subject, if it was looked up as a message of a timeline.
     pub message_author: Option<NodeId>,
     pub slots: BTreeMap<(NodeId, Slot), Labelled>,
-    /// The standing values that are left out.
+    /// The current values that are left out.
     pub omitted: u64,
-    /// The newest entry that is left out for lack of room.
+    /// Stands for those. A provider of release 0.3.0 sends none.
+    pub omitted_digest: Option<Digest>,
+    /// The newest of them that had no room. If no value is left out, the newest entry that is.
     pub older: Option<Mark>,
 }
 
@@ -82,6 +93,18 @@ impl Labelled {
         ValueContent::parse(content.bytes()?).ok()
     }
 
+    /// Whether it sets or clears this key.
+    pub fn has_key(&self, key: &str) -> bool {
+        self.content().is_some_and(|content| content.key == key)
+    }
+
+    /// Roughly its bytes, without the content that is erased.
+    pub fn size(&self) -> usize {
+        let held = self.entry.items().iter().filter_map(|item| item.bytes());
+        let held: usize = held.map(Bytes::len).sum();
+        self.entry.size() - self.entry.header().body_len() as usize + held
+    }
+
     pub fn retract(&mut self) {
         self.entry = Retraction::erase(&self.entry);
     }
@@ -98,6 +121,11 @@ impl Labelled {
 }
 
 impl ValueSet {
+    /// Whether it has the latest entry of every slot.
+    pub const fn is_whole(&self) -> bool {
+        self.omitted == 0 && self.older.is_none()
+    }
+
     /// The standing values, including those that are left out.
     pub fn count(&self) -> u64 {
         let standing = self.slots.values().filter(|value| value.is_standing());
@@ -124,6 +152,6 @@ impl ValueSet {
     }
 
     pub fn bytes(&self) -> usize {
-        self.slots.values().map(|value| value.entry.size()).sum()
+        self.slots.values().map(Labelled::size).sum()
     }
 }

@@ -17,16 +17,18 @@ pub enum RequestKind {
     Subscription = 6,
     /// A light node's refresh or delivery (`LGT-5`).
     Refresh = 7,
-    /// Values or an unread count (`VAL-8`).
+    /// An unread count, or values as release 0.3.0 asks for them (`VAL-8`).
     Query = 9,
     /// A closed space's roster (`CLO-5`).
     Roster = 10,
     /// That the provider take entries (`CLO-15`). Upgraded rosters came with it (`ROS-21`).
     Offer = 12,
+    /// Values, by member and with a digest of those that are left out (`VAL-14`).
+    Values = 13,
 }
 
 impl RequestKind {
-    const ALL: [Self; 7] = [
+    const ALL: [Self; 8] = [
         Self::Excerpt,
         Self::Runs,
         Self::Subscription,
@@ -34,6 +36,7 @@ impl RequestKind {
         Self::Query,
         Self::Roster,
         Self::Offer,
+        Self::Values,
     ];
 
     pub const fn number(self) -> u16 {
@@ -48,7 +51,7 @@ impl RequestKind {
 }
 
 /// The greatest number that this release knows.
-pub const WIRE_NUMBER_MAX: u16 = RequestKind::Offer.number();
+pub const WIRE_NUMBER_MAX: u16 = RequestKind::Values.number();
 
 /// A refresh may have audits (`LGT-18`). A client names it in the token of its `Hello`.
 pub const CAPABILITY_AUDIT: u16 = 11;

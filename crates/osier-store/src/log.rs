@@ -33,7 +33,7 @@ use osier_core::{
     Entry, EntryHash, EntryHeader, Item, Kind, SignedEntry, Verified, WireEntry, decode_canonical,
     limit,
 };
-use osier_view::{LogRow, Lsn, Outline, RowPage};
+use osier_view::{LogRow, Lsn, Outline, OutlineAuthor, RowPage};
 use redb::Table;
 
 use crate::{
@@ -236,6 +236,14 @@ pub(crate) fn kind(mut row: &[u8]) -> Option<Kind> {
 /// Reads only the header, and whether any item has its bytes.
 pub(crate) fn outline(position: Lsn, row: &[u8]) -> Result<Outline> {
     let (header, has_content) = if let Some(stub) = Stub::decode(row)? {
+        // Records stay on disk, so a stub without a header is taken for a message.
+        if stub.header.is_empty() {
+            return Ok(Outline {
+                position,
+                author: OutlineAuthor::Offloaded(stub.key.hash),
+                is_readable: stub.gone.is_empty(),
+            });
+        }
         (stub.header, stub.gone.is_empty())
     } else {
         let mut rest = row;
@@ -244,19 +252,13 @@ pub(crate) fn outline(position: Lsn, row: &[u8]) -> Result<Outline> {
         let has_content = items.any(|item| !matches!(item, StoredItem::Absent(_)));
         (Bytes::copy_from_slice(header), has_content)
     };
-    // Records stay on disk, so a stub without a header is taken for a message.
-    let mut outline = Outline {
+    let header = decode_canonical("stored header", &header, limit::ENTRY_HEADER_BYTES_MAX);
+    let header: EntryHeader = header.map_err(Cause::invalid)?;
+    Ok(Outline {
         position,
-        author: None,
-        is_readable: has_content,
-    };
-    if !header.is_empty() {
-        let header = decode_canonical("stored header", &header, limit::ENTRY_HEADER_BYTES_MAX);
-        let header: EntryHeader = header.map_err(Cause::invalid)?;
-        outline.author = Some(header.author());
-        outline.is_readable &= header.kind().is_message();
-    }
-    Ok(outline)
+        author: OutlineAuthor::Known(header.author()),
+        is_readable: has_content && header.kind().is_message(),
+    })
 }
 
 /// Returns `None` if the entry is on disk or absent.

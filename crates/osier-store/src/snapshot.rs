@@ -7,8 +7,8 @@ use osier_core::{
 };
 use osier_reconcile::{Item, Storage};
 use osier_view::{
-    Hole, LogPage, LogRow, Lsn, MissingText, Omitted, Outline, Revoked, RowPage, StorePoint,
-    Summary, ValueRow, View, ViewError,
+    Hole, LinkedDevices, LogPage, LogRow, Lsn, MissingText, Omitted, Outline, Revoked, RowPage,
+    StorePoint, Summary, ValueRow, View, ViewError,
 };
 use redb::{ReadTransaction, ReadableTable};
 
@@ -433,9 +433,9 @@ impl View for Snapshot {
         })
     }
 
-    fn devices_of_member(&self, node: NodeId) -> Result<Vec<NodeId>, ViewError> {
-        view("reading a member's devices", || {
-            self.tables.devices_of_member(self.no, node)
+    fn linked_devices(&self) -> Result<LinkedDevices, ViewError> {
+        view("reading the members' devices", || {
+            self.tables.linked_devices(self.no)
         })
     }
 

@@ -4,6 +4,7 @@ use std::{fmt, sync::Arc};
 
 use osier_core::{Entry, MemberId, NodeId, Timestamp, TopicId};
 use osier_roster::Log;
+use osier_session::Members;
 
 /// Cheap to clone and to compare.
 #[derive(Clone)]
@@ -15,24 +16,9 @@ pub enum Authors {
 }
 
 impl Authors {
-    /// A device that the roster lacks has just joined. It is then most likely its member's first, whose id it has.
+    /// `None` outside a closed space.
     pub fn member_of(&self, device: NodeId) -> Option<MemberId> {
-        let Self::Members(log) = self else {
-            return None;
-        };
-        let first = MemberId::from_bytes(*device.as_bytes());
-        Some(log.roster().member_of(device).unwrap_or(first))
-    }
-
-    /// The other devices that the member of `device` has, or has had.
-    pub fn other_devices(&self, device: NodeId) -> Vec<NodeId> {
-        if let Self::Members(log) = self
-            && let Some(member) = log.roster().member_of(device)
-        {
-            let all = log.roster().devices_of(member);
-            return all.filter(|other| *other != device).collect();
-        }
-        Vec::new()
+        matches!(self, Self::Members(_)).then(|| self.member(device))
     }
 
     /// Messages from before this time may have been lost with a server.
@@ -52,8 +38,32 @@ impl Authors {
     pub fn may_retract(&self, signer: NodeId, author: NodeId) -> bool {
         match self {
             Self::Nodes(owner) => signer == author || signer == *owner,
-            Self::Members(_) => self.member_of(signer) == self.member_of(author),
+            Self::Members(_) => self.are_one_member(signer, author),
         }
+    }
+}
+
+impl Members for Authors {
+    /// A device that the roster lacks has just joined. It is then most likely its member's first, whose id it has.
+    fn member(&self, device: NodeId) -> MemberId {
+        let first = MemberId::from_bytes(*device.as_bytes());
+        match self {
+            Self::Nodes(_) => first,
+            Self::Members(log) => log.roster().member_of(device).unwrap_or(first),
+        }
+    }
+
+    fn devices(&self, member: MemberId) -> Vec<NodeId> {
+        let first = NodeId::from_bytes(*member.as_bytes());
+        let mut devices = vec![first];
+        if let Self::Members(log) = self {
+            devices.extend(
+                log.roster()
+                    .devices_of(member)
+                    .filter(|device| *device != first),
+            );
+        }
+        devices
     }
 }
 

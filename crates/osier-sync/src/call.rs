@@ -1,4 +1,4 @@
-//! The decisions within those calls of an application that take several commands. The library and the simulator
+//! The decisions within those calls of an application that take several steps. The library and the simulator
 //! both carry them out.
 
 mod overwrite;

@@ -305,6 +305,7 @@ impl Engine {
     fn recipient(&mut self, input: &Input) -> Option<TopicId> {
         let topic = match input {
             Input::Publish { topic, .. }
+            | Input::SetValue { topic, .. }
             | Input::PassOn { topic, .. }
             | Input::Trust { topic, .. }
             | Input::DeclareComplete { topic, .. }
@@ -358,6 +359,7 @@ impl Engine {
     fn decline(&mut self, input: Input) {
         match input {
             Input::Publish { command, topic, .. }
+            | Input::SetValue { command, topic, .. }
             | Input::PassOn { command, topic, .. }
             | Input::Trust { command, topic, .. }
             | Input::Demand { command, topic, .. }

@@ -16,6 +16,7 @@ use osier_session::{
 use osier_status::CommandError;
 
 use crate::{
+    call::Overwrite,
     inspection::Inspected,
     review::Reviewed,
     space::RosterCommand,
@@ -57,6 +58,13 @@ pub enum Input {
         /// The items of each entry.
         entries: Vec<Vec<Bytes>>,
         key: Option<WriteKey>,
+    },
+    /// Writes a value, and dates it after those that the node has seen. Answered like `Publish`.
+    SetValue {
+        command: CommandId,
+        topic: TopicId,
+        items: Vec<Bytes>,
+        overwrite: Box<Overwrite>,
     },
     /// Sends an ephemeral item to current listeners (`GOS-10`).
     PassOn {

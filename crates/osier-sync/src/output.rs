@@ -12,7 +12,7 @@ use osier_roster::{Exchange, Log};
 use osier_session::{
     Advance, BucketReader, CacheEdit, Checkpoints, FailureReason, Hello, Interest, LogPrefix, Lsn,
     Notice, OfferScope, PeerAddress, Query, ReadGoal, RefreshOrder, Refuse, RefuseReason,
-    ReplayStep, RosterOrder, Source, Span, TextRequest, Token,
+    ReplayStep, RequestKind, RosterOrder, Source, Span, TextRequest, Token,
 };
 use osier_status::{CommandError, PassedOn, SyncEvent};
 
@@ -228,7 +228,7 @@ pub enum Request {
     /// Fetch these spans, without evidence.
     Slice(Vec<Span>),
     /// Fetch some messages or values, and store nothing.
-    Excerpt(Box<Query>),
+    Excerpt(Box<Query>, RequestKind),
     /// Ask about runs that no checkpoint lists.
     Runs(Box<RunQuery>),
     /// Follow the log from the end of this prefix.

@@ -22,6 +22,7 @@ pub(crate) struct Write {
     pub(crate) kind: Kind,
     pub(crate) entries: Vec<Vec<Bytes>>,
     pub(crate) key: Option<WriteKey>,
+    pub(crate) not_before: Option<Timestamp>,
 }
 
 /// Commands that await a reply, with the hashes of their entries.
@@ -156,7 +157,7 @@ impl OwnChain {
             && let Some(write) = self.waiting.pop_front()
         {
             let key = write.key;
-            let mut time = date(write.kind);
+            let mut time = date(write.kind).max(write.not_before.unwrap_or_default());
             if write.kind == Kind::CONTROL {
                 time = time.max(self.latest_record);
             }
@@ -274,6 +275,7 @@ mod tests {
         let entries = vec![vec![Bytes::from_static(b"x")]];
         Write {
             key: None,
+            not_before: None,
             command: CommandId(n),
             kind: Kind::APPLICATION,
             entries,

@@ -66,7 +66,7 @@ impl Side {
         match request {
             Request::Sync(_) | Request::Refresh(_) => Self::Client,
             Request::Slice(_) => Self::Slice,
-            Request::Excerpt(_) => Self::ExcerptClient,
+            Request::Excerpt(..) => Self::ExcerptClient,
             Request::Runs(_) => Self::RunClient,
             Request::Subscription(..) => Self::Subscriber,
             Request::Delivery(_) => Self::Delivery,

@@ -55,7 +55,7 @@ impl SessionDriver {
                 Self::new(SubscriptionProvider::accept(config, &hello, now)?)
             }
             Some(RequestKind::Refresh) => Self::new(RefreshProvider::accept(config, &hello, now)?),
-            Some(RequestKind::Excerpt | RequestKind::Query) => {
+            Some(RequestKind::Excerpt | RequestKind::Query | RequestKind::Values) => {
                 Self::new(ExcerptProvider::accept(config, &hello, now)?)
             }
             // A session refuses an offer as an unknown version.
@@ -258,8 +258,8 @@ impl OpenSession {
         Ok(match self.request {
             Request::Sync(_) => SessionDriver::new(ClientSession::with_step(config, replay, now)?),
             Request::Slice(spans) => SessionDriver::new(SliceSession::new(config, spans, now)?),
-            Request::Excerpt(query) => {
-                SessionDriver::new(ExcerptSession::new(config, *query, now)?)
+            Request::Excerpt(query, kind) => {
+                SessionDriver::new(ExcerptSession::new(config, *query, kind, now)?)
             }
             Request::Runs(query) => SessionDriver::new(RunSession::ask(config, *query, now)),
             Request::Subscription(prefix, interest) => {

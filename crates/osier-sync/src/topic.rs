@@ -188,29 +188,9 @@ impl Topic {
         let (base, completion) = (&mut self.base, &mut self.completion);
         match input {
             Input::Stop | Input::Close { .. } => self.stop(cx),
-            Input::Publish {
-                command,
-                kind,
-                entries,
-                key,
-                ..
-            } => writer::publish(
-                base,
-                completion,
-                Write {
-                    command,
-                    kind,
-                    entries,
-                    key,
-                },
-                cx,
-            ),
-            Input::PassOn {
-                command,
-                kind,
-                item,
-                ..
-            } => writer::send_ephemeral(base, &self.subscribers, command, kind, item, cx),
+            Input::Publish { .. } | Input::SetValue { .. } | Input::PassOn { .. } => {
+                self.on_write(input, cx)
+            }
             Input::Trust {
                 command,
                 node,
@@ -283,6 +263,48 @@ impl Topic {
             | Input::Roster { .. }
             | Input::Chains { .. }
             | Input::Tick => {}
+        }
+    }
+
+    fn on_write(&mut self, input: Input, cx: &mut Context<'_>) {
+        let (base, completion) = (&mut self.base, &mut self.completion);
+        match input {
+            Input::Publish {
+                command,
+                kind,
+                entries,
+                key,
+                ..
+            } => writer::publish(
+                base,
+                completion,
+                Write {
+                    command,
+                    kind,
+                    entries,
+                    key,
+                    not_before: None,
+                },
+                cx,
+            ),
+            Input::SetValue {
+                command,
+                items,
+                mut overwrite,
+                ..
+            } => {
+                for fetched in self.timelines.subjects() {
+                    overwrite.add_fetched(&fetched);
+                }
+                writer::set_value(base, completion, command, (items, &overwrite), cx);
+            }
+            Input::PassOn {
+                command,
+                kind,
+                item,
+                ..
+            } => writer::send_ephemeral(base, &self.subscribers, command, kind, item, cx),
+            _ => {}
         }
     }
 

@@ -8,6 +8,7 @@
 //! | `view` | a snapshot of one topic, and its rows |
 //! | `summary` | a snapshot's size and hashes |
 //! | `mark` | the order of messages |
+//! | `members` | which devices are one member's |
 //! | `offloaded` | what a store and a bucket exchange about offloaded entries |
 //! | `omitted` | what a replay or light node has left out |
 //! | `cache`, `token` | what sessions have a store keep |
@@ -16,6 +17,7 @@
 mod cache;
 pub mod limit;
 mod mark;
+mod members;
 mod offloaded;
 mod omitted;
 mod summary;
@@ -24,11 +26,12 @@ mod view;
 
 pub use cache::{CacheEdit, Demand, OwnBudget, QuarantineEdit, cache_coverage};
 pub use mark::{Mark, MarkRange, MarkTextInvalid, is_message};
+pub use members::{LinkedDevices, Members};
 pub use offloaded::{Copies, LogRow, Offloaded, RowPage};
 pub use omitted::{Omitted, Uncached};
 pub use summary::Summary;
 pub use token::Token;
 pub use view::{
-    Hole, LogPage, Lsn, MissingText, Outline, Revoked, Source, StorePoint, ValueRow, View,
-    ViewError, range_item, tips_of,
+    Hole, LogPage, Lsn, MissingText, Outline, OutlineAuthor, Revoked, Source, StorePoint, ValueRow,
+    View, ViewError, range_item, tips_of,
 };

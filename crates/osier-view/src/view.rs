@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     mark::Mark,
+    members::LinkedDevices,
     offloaded::{LogRow, RowPage},
     omitted::Omitted,
     summary::Summary,
@@ -66,10 +67,16 @@ pub struct LogPage {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Outline {
     pub position: Lsn,
-    /// Unknown for some offloaded entries.
-    pub author: Option<NodeId>,
+    pub author: OutlineAuthor,
     /// Whether it is a message that has some of its content.
     pub is_readable: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OutlineAuthor {
+    Known(NodeId),
+    /// The header of the entry with this hash is offloaded. Its author's chain still lists it.
+    Offloaded(EntryHash),
 }
 
 /// What a store's index says of the latest entry in a slot.
@@ -294,9 +301,9 @@ pub trait View: Send {
     /// Up to `max` entries in log order from `after`. Never waits for a bucket.
     fn outlines(&self, after: Lsn, max: usize) -> Result<Vec<Outline>, ViewError>;
 
-    /// This node and, in a closed space, all other devices that its member has had (`CLO-9`).
-    fn devices_of_member(&self, node: NodeId) -> Result<Vec<NodeId>, ViewError> {
-        Ok(vec![node])
+    /// Empty outside a closed space.
+    fn linked_devices(&self) -> Result<LinkedDevices, ViewError> {
+        Ok(LinkedDevices::default())
     }
 
     /// How much text is missing; O(1).

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use futures_util::future::join_all;
-use osier_core::TopicId;
+use osier_core::{Away, TopicId};
 use osier_session::{ReadMark, UnreadQuery, limit::UNREAD_COUNTED_MAX};
 use osier_sync::{Scope, Unproven};
 
@@ -28,8 +28,10 @@ pub struct Unread {
     /// Whether it has only the messages that are dated after the mark, and so lacks back-dated ones. That is
     /// so if the mark is from a window that was not proven, or from another archive than the one that counts.
     pub is_by_date: bool,
-    /// Why more may have arrived. `None` if the count is proven.
+    /// Why the count may be wrong. `None` if it is proven: it is then exact, or has reached its limit.
     pub unproven: Option<Unproven>,
+    /// The archives that are out of reach. A proof leaves out what they took after their `since`.
+    pub away: Vec<Away>,
 }
 
 impl Topic {
@@ -76,6 +78,7 @@ impl Topic {
             has_more: update.unread.has_more,
             is_by_date: update.unread.is_by_date,
             unproven: update.status.unproven,
+            away: update.status.away,
         })
     }
 }

@@ -10,8 +10,9 @@ mod subject;
 mod view;
 
 use bytes::Bytes;
-use osier_core::{EntryHash, Kind, NodeId, ValueDraft};
-use osier_session::{Mark, stored_entry};
+use osier_core::{EntryHash, NodeId, ValueDraft};
+use osier_runtime::wall_clock;
+use osier_session::{Mark, Members, stored_entry};
 use osier_sync::Overwrite;
 pub use osier_sync::{Value, Values};
 
@@ -25,9 +26,9 @@ use crate::{
 };
 
 impl Topic {
-    /// Sets this node's own value for a subject and a key, and returns the hash of the entry that does it.
+    /// Sets this member's own value for a subject and a key, and returns the hash of the entry that does it.
     ///
-    /// A value replaces the one that this node has set before, and never another node's. The application
+    /// A value replaces the one that this member has set before, on any device, and never another member's. The application
     /// decides whose values it believes: an edit from the message's author, a reaction from anybody.
     ///
     /// ```
@@ -44,7 +45,7 @@ impl Topic {
     /// let timeline = topic.timeline(Window::newest(50).with_values()).await?;
     /// let update = timeline.loaded().await?;
     /// let message = &update.messages[0];
-    /// let edit = message.values.get(message.author(), "edit");
+    /// let edit = message.value("edit");
     /// assert_eq!(edit.and_then(|edit| edit.text()), Some("see you on Friday"));
     /// # node.shutdown().await;
     /// # Ok(())
@@ -60,54 +61,33 @@ impl Topic {
         key: &str,
         bytes: impl Into<Bytes>,
     ) -> Result<EntryHash> {
-        let subject = subject.into();
-        let bytes = Some(bytes.into());
-        let hash = self.write_value(subject.clone(), key, bytes).await?;
-        if let Some(overwrite) = Overwrite::new(&self.authors()?, self.inner.id(), key) {
-            let overwrite = overwrite.with_value(self.stored_mark(hash).await?);
-            self.retract_from_other_devices(&subject, overwrite).await?;
-        }
-        Ok(hash)
+        self.write_value(subject.into(), key, Some(bytes.into()))
+            .await
     }
 
-    /// Clears this node's own value for a subject and a key. Its earlier values stay in the history, unless
-    /// they are [retracted](Topic::retract).
+    /// Clears this member's own value for a subject and a key. The earlier values of this node stay in the history,
+    /// unless they are [retracted](Topic::retract).
     ///
     /// # Errors
     /// As [`Topic::set`].
     pub async fn unset(&self, subject: impl Into<Subject>, key: &str) -> Result<EntryHash> {
         let subject = subject.into();
         let hash = self.write_value(subject.clone(), key, None).await?;
-        if let Some(overwrite) = Overwrite::new(&self.authors()?, self.inner.id(), key) {
-            self.retract_from_other_devices(&subject, overwrite).await?;
-        }
+        self.retract_from_other_devices(subject, key).await?;
         Ok(hash)
     }
 
-    async fn retract_from_other_devices(
-        &self,
-        subject: &Subject,
-        mut overwrite: Overwrite,
-    ) -> Result<()> {
-        while let Some(devices) = overwrite.devices() {
-            let mut view = self
-                .values_of_devices(subject.clone(), devices.to_vec())
-                .await?;
-            let update = if overwrite.awaits_archives() {
-                view.loaded().await?
-            } else {
-                view.next().await.ok_or(Error::Stopped)??
-            };
-            if let Some(mark) = overwrite.on_read(&update.values) {
-                self.retract_at(mark).await?;
-            }
+    /// Readers of release 0.3.0 let no device clear the value of another (`CLO-9`).
+    async fn retract_from_other_devices(&self, subject: Subject, key: &str) -> Result<()> {
+        let (me, authors) = (self.inner.id(), self.authors()?);
+        if authors.devices(authors.member(me)).len() == 1 {
+            return Ok(());
+        }
+        let view = self.values(Selection::of(subject).members([me])).await?;
+        for mark in view.loaded().await?.values.set_by_others(me, key) {
+            self.retract_at(mark).await?;
         }
         Ok(())
-    }
-
-    async fn stored_mark(&self, hash: EntryHash) -> Result<Option<Mark>> {
-        let stored = self.read(move |view| stored_entry(view, &hash).map_err(Error::read));
-        Ok(stored.await?.map(|entry| Mark::of(&entry)))
     }
 
     async fn write_value(
@@ -116,16 +96,26 @@ impl Topic {
         key: &str,
         bytes: Option<Bytes>,
     ) -> Result<EntryHash> {
+        let id = subject.id()?;
         let draft = ValueDraft {
             topic: self.id(),
-            subject: subject.id()?,
+            subject: id,
             message_author: self.message_author(&subject).await?,
             key: key.to_owned(),
             bytes,
         };
         let items = draft.into_items(self.inner.secret());
         let items = items.map_err(|refusal| Error::invalid(refusal.to_string()))?;
-        let hashes = self.publish_entries(Kind::VALUE, vec![items]).await?;
+        let key = key.to_owned();
+        let seen = self
+            .read(move |view| Overwrite::read(view, id, &key, wall_clock()).map_err(Error::read));
+        let overwrite = seen.await?;
+        let hashes = self
+            .inner
+            .node()
+            .await?
+            .set_value(self.id(), items, overwrite)
+            .await?;
         hashes.first().copied().ok_or(Error::Stopped)
     }
 

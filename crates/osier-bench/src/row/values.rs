@@ -9,7 +9,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use osier::{JoinOptions, Selection, Topic, Window};
 use osier_core::SubjectId;
-use osier_session::{Lookup, ValueQuery};
+use osier_session::{LinkedDevices, Lookup, ValueQuery};
 use tokio::time::sleep;
 
 use super::{
@@ -97,7 +97,10 @@ async fn old_profile(size: u64, args: &Args, report: &mut Report) -> Result<f64>
     for _ in 0..1_000 {
         let begun = Instant::now();
         ensure!(
-            lookup.read(&store.snapshot(topic.id())?)?.count() == 1,
+            lookup
+                .read(&store.snapshot(topic.id())?, &LinkedDevices::default())?
+                .count()
+                == 1,
             "it is not found"
         );
         times.push(milliseconds(begun.elapsed()) * 1e3);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use osier_core::{Authenticity, Instant, KeyCache, SignedEntry, authenticate};
+use osier_core::{Authenticity, Instant, KeyCache, SignedEntry, WireEntry, authenticate};
 use osier_view::ViewError;
 
 use super::{
@@ -19,6 +19,7 @@ use crate::{
     liveness::Moved,
     message::{Entries, Hello, Message},
     output::{ClientEnd, CutReason, SessionOutput},
+    refresh::Digest,
     session::{Interruption, Session},
     successors::{self, Links},
     version::RequestKind,
@@ -28,12 +29,14 @@ use crate::{
 pub struct ExcerptSession {
     config: ClientConfig,
     query: Query,
+    kind: RequestKind,
     /// What the local store has for the request.
     held: Answer,
     /// Only checks the form and the topic of each batch.
     intake: Intake,
     received: Vec<SignedEntry>,
     received_bytes: usize,
+    omitted: Vec<Digest>,
     /// The marker, while the successors of some entries are awaited.
     marker: Option<End>,
     channel: Channel,
@@ -42,21 +45,23 @@ pub struct ExcerptSession {
 
 impl ExcerptSession {
     /// Queues the request. It does not wait for the provider's answer to `Hello`, so an excerpt
-    /// takes one round trip.
-    pub fn new(config: ClientConfig, query: Query, now: Instant) -> Result<Self, ViewError> {
+    /// takes one round trip. `kind` is that of the query, or an earlier one for an earlier release.
+    pub fn new(
+        config: ClientConfig,
+        query: Query,
+        kind: RequestKind,
+        now: Instant,
+    ) -> Result<Self, ViewError> {
         let view = config.source.view(config.topic)?;
         // The provider can stand in for what this node fails to read, as from its bucket.
         let held = query.extent().map(|extent| Answer::select(&*view, extent));
         let held = held.and_then(Result::ok).unwrap_or_default();
-        let (version, request) = match &query {
-            Query::Messages(extent) => (RequestKind::Excerpt.number(), Message::Extent(*extent)),
-            other => (
-                RequestKind::Query.number(),
-                Message::Query(Box::new(other.clone())),
-            ),
+        let request = match &query {
+            Query::Messages(extent) => Message::Extent(*extent),
+            other => Message::Query(Box::new(other.clone())),
         };
         let hello = Hello {
-            versions: vec![version],
+            versions: vec![kind.number()],
             token: held.token(),
             ..config.request(view.summary())
         };
@@ -67,9 +72,11 @@ impl ExcerptSession {
             intake: Intake::new(config.topic, None),
             config,
             query,
+            kind,
             held,
             received: Vec::new(),
             received_bytes: 0,
+            omitted: Vec::new(),
             marker: None,
             channel,
             is_over: false,
@@ -89,7 +96,15 @@ impl ExcerptSession {
             Message::Checkpoints(checkpoints) => self.channel.on_checkpoints(checkpoints)?,
             Message::Entries(batch) => self.on_entries(batch)?,
             Message::ExcerptEnd(signed) if is_plain => self.on_end(End::Excerpt(signed))?,
-            Message::QueryEnd(end) if !is_plain => self.on_end(End::Query(end))?,
+            Message::Omitted(digests)
+                if self.kind == RequestKind::Values && self.omitted.is_empty() =>
+            {
+                self.omitted = digests;
+            }
+            Message::QueryEnd(end) if !is_plain => {
+                let omitted = std::mem::take(&mut self.omitted);
+                self.on_end(End::Query(end, omitted))?;
+            }
             Message::Refuse(refuse) if refuse.request == self.config.request => {
                 self.end(ClientEnd::Refused {
                     reason: refuse.reason,
@@ -134,10 +149,8 @@ impl ExcerptSession {
     }
 
     fn on_entries(&mut self, batch: Entries) -> Result<(), Fault> {
-        for entry in self.intake.parse(batch.entries)? {
-            self.received_bytes += entry.size();
-            self.received.push(entry);
-        }
+        self.received_bytes += batch.entries.iter().map(WireEntry::size).sum::<usize>();
+        self.received.extend(self.intake.parse(batch.entries)?);
         if self.received_bytes > EXCERPT_BYTES_MAX {
             return Err(Violation::TooManyEntries.into());
         }

@@ -21,6 +21,7 @@ use crate::{
     message::{Hello, Message, Refuse},
     output::{ProviderEnd, SessionOutput},
     provider::ProviderConfig,
+    refresh::Digest,
     session::{Interruption, Session},
     successors::{self, without_items},
     transfer::take_batch,
@@ -32,6 +33,7 @@ use crate::{
 pub struct ExcerptProvider {
     config: ProviderConfig,
     request: RequestId,
+    kind: RequestKind,
     /// Stands for the messages that the client has.
     token: Option<Token>,
     state: State,
@@ -43,6 +45,7 @@ enum State {
     AwaitingQuery,
     Sending {
         entries: VecDeque<WireEntry>,
+        omitted: Vec<Digest>,
         end: Box<Message>,
     },
     Sent,
@@ -56,6 +59,7 @@ impl ExcerptProvider {
         Ok(Self {
             config,
             request: hello.request,
+            kind: hello.kind().unwrap_or(RequestKind::Excerpt),
             token: hello.token.clone(),
             state: State::AwaitingQuery,
             has_sent_successors: false,
@@ -77,7 +81,7 @@ impl ExcerptProvider {
             Some(extent) => Answer::select(view, extent)?,
             None => Answer::default(),
         };
-        let subjects = values::select(view, query, &mut answer, client)?;
+        let subjects = values::select(view, (query, self.kind), &mut answer, client)?;
         let mut findings = Findings {
             session: self.config.session,
             summary: view.summary(),
@@ -94,8 +98,16 @@ impl ExcerptProvider {
         if let Query::Unread { query, .. } = query {
             findings.unread = Some(query.count(view, Some(self.config.store), client)?);
         }
-        let end = Box::new(self.sign(query, findings));
-        Ok(State::Sending { entries, end })
+        let mut omitted = Vec::new();
+        if self.kind == RequestKind::Values {
+            omitted = values::omitted_digests(&subjects);
+        }
+        let end = Box::new(self.sign(query, findings, &omitted));
+        Ok(State::Sending {
+            entries,
+            omitted,
+            end,
+        })
     }
 
     /// Adds the messages, and what accounts for the gaps in their chains unless `subjects` does.
@@ -127,13 +139,13 @@ impl ExcerptProvider {
         })
     }
 
-    fn sign(&self, query: &Query, findings: Findings) -> Message {
+    fn sign(&self, query: &Query, findings: Findings, omitted: &[Digest]) -> Message {
         let binding = (self.config.topic, self.config.client, self.request);
         if let Query::Messages(_) = query {
             let marker = ExcerptMarker::new(binding, findings);
             return Message::ExcerptEnd(Signed::sign(&self.config.me, &marker));
         }
-        let marker = QueryMarker::new(binding, query, &findings);
+        let marker = QueryMarker::new(binding, query, &findings, omitted);
         let marker = Signed::sign(&self.config.me, &marker);
         Message::QueryEnd(Box::new(QueryEnd { findings, marker }))
     }
@@ -216,7 +228,12 @@ impl Session for ExcerptProvider {
     }
 
     fn poll_bulk(&mut self, now: Instant) -> Option<Message> {
-        let State::Sending { entries, end } = &mut self.state else {
+        let State::Sending {
+            entries,
+            omitted,
+            end,
+        } = &mut self.state
+        else {
             return None;
         };
         if self.channel.has_sends() {
@@ -225,6 +242,9 @@ impl Session for ExcerptProvider {
         self.channel.liveness.on_message(false, now);
         if let Some(batch) = take_batch(entries) {
             return Some(Message::Entries(batch));
+        }
+        if !omitted.is_empty() {
+            return Some(Message::Omitted(std::mem::take(omitted)));
         }
         let end = Message::clone(end);
         self.state = State::Sent;

@@ -10,8 +10,10 @@ use serde::{Deserialize, Serialize};
 use super::Extent;
 use crate::{
     limit::{QUERY_MEMBERS_MAX, QUERY_MESSAGES_MAX},
+    refresh::Digest,
     unread::{UnreadCount, UnreadQuery},
     value::ValueQuery,
+    version::RequestKind,
 };
 
 /// The order of variants and fields is the wire format.
@@ -89,6 +91,17 @@ impl Payload for QueryMarker {
 }
 
 impl Query {
+    /// How this release asks it.
+    pub const fn kind(&self) -> RequestKind {
+        match self {
+            Self::Messages(_) => RequestKind::Excerpt,
+            Self::Unread { .. } => RequestKind::Query,
+            Self::MessagesWithValues(_) | Self::ValuesOf(_) | Self::Values { .. } => {
+                RequestKind::Values
+            }
+        }
+    }
+
     pub const fn extent(&self) -> Option<&Extent> {
         match self {
             Self::Messages(extent) | Self::MessagesWithValues(extent) => Some(extent),
@@ -133,8 +146,11 @@ impl QueryMarker {
         (topic, requester, request): (TopicId, NodeId, RequestId),
         query: &Query,
         findings: &Findings,
+        omitted: &[Digest],
     ) -> Self {
-        let bytes = encode_canonical(&(topic, requester, request, query, findings));
+        let mut bytes = encode_canonical(&(topic, requester, request, query, findings));
+        // Without a length, so that an answer without them has the marker of wire version 9.
+        bytes.extend(omitted.iter().flat_map(encode_canonical));
         Self {
             digest: Domain::QueryDigest.hash(&[&bytes]),
         }

@@ -77,8 +77,13 @@ fn exchange_between(
     tamper: impl FnOnce(&mut Vec<Message>),
 ) -> ClientEnd {
     let now = Instant::START;
-    let mut client =
-        ExcerptSession::new(config.client_config(), Query::Messages(extent), now).unwrap();
+    let mut client = ExcerptSession::new(
+        config.client_config(),
+        Query::Messages(extent),
+        RequestKind::Excerpt,
+        now,
+    )
+    .unwrap();
     let [Message::Hello(hello), Message::Extent(_)] = &sent(&mut client)[..] else {
         panic!("the request is two messages");
     };

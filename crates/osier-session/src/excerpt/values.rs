@@ -6,7 +6,7 @@ use std::{
 };
 
 use osier_core::{NodeId, SetSum, SubjectId};
-use osier_view::{Mark, View, ViewError};
+use osier_view::{LinkedDevices, Mark, View, ViewError};
 
 use super::{
     answer::Answer,
@@ -15,64 +15,92 @@ use super::{
 use crate::{
     fault::Violation,
     limit::EXCERPT_SIDE_BYTES,
+    refresh::Digest,
     value::{Labelled, Lookup, Subjects, ValueSet, withheld_labels},
+    version::RequestKind,
 };
+
+/// Looks up the values of one answer.
+struct Search<'a> {
+    view: &'a dyn View,
+    members: LinkedDevices,
+    reader: NodeId,
+    kind: RequestKind,
+    found: Subjects,
+}
 
 /// The values that a store has for a query. It may shorten the range of `answer` to make room for them.
 pub(super) fn select(
     view: &dyn View,
-    query: &Query,
+    (query, kind): (&Query, RequestKind),
     answer: &mut Answer,
     reader: NodeId,
 ) -> Result<Option<Subjects>, ViewError> {
     if matches!(query, Query::Messages(_) | Query::Unread { .. }) || view.has_unindexed_values()? {
         return Ok(None);
     }
-    let mut subjects = Subjects {
-        sets: BTreeMap::new(),
-        withheld_labels: withheld_labels(view)?,
+    let mut search = Search {
+        view,
+        members: view.linked_devices()?,
+        reader,
+        kind,
+        found: Subjects {
+            sets: BTreeMap::new(),
+            withheld_labels: withheld_labels(view)?,
+        },
     };
-    if let (Query::MessagesWithValues(_), Some(anchor)) = (query, answer.anchor) {
+    match (query, answer.anchor) {
         // A message without its values would show a text that was edited, so both come or neither does.
-        let marks = answer.messages.keys().copied();
-        let (mut older, newer): (Vec<Mark>, Vec<Mark>) = marks.partition(|mark| *mark < anchor);
-        older.reverse();
-        let taken = fill_side(view, &older, reader, &mut subjects)?;
-        if taken < older.len() {
-            answer.start_at(older[taken - 1]);
+        (Query::MessagesWithValues(_), Some(anchor)) => {
+            let marks = answer.messages.keys().copied();
+            let (mut older, newer): (Vec<Mark>, Vec<Mark>) = marks.partition(|mark| *mark < anchor);
+            older.reverse();
+            let taken = search.fill_side(&older)?;
+            if taken < older.len() {
+                answer.start_at(older[taken - 1]);
+            }
+            let taken = search.fill_side(&newer)?;
+            if taken < newer.len() {
+                answer.end_before(newer[taken]);
+            }
         }
-        let taken = fill_side(view, &newer, reader, &mut subjects)?;
-        if taken < newer.len() {
-            answer.end_before(newer[taken]);
+        // The client may not know all of a member's devices yet.
+        (Query::Values { query, .. }, _) if kind == RequestKind::Values => {
+            search.add(Lookup::of_query(&query.with_all_devices(&search.members)))?;
         }
-    } else {
-        for lookup in lookups(query, [].iter(), reader) {
-            if let btree_map::Entry::Vacant(place) = subjects.sets.entry(lookup.subject) {
-                place.insert(Arc::new(lookup.read(view)?));
+        _ => {
+            for lookup in lookups(query, [].iter(), reader) {
+                search.add(lookup)?;
             }
         }
     }
-    Ok(Some(subjects))
+    Ok(Some(search.found))
 }
 
-/// Returns how many of the messages have room for their values: at least one, if there is one.
-fn fill_side(
-    view: &dyn View,
-    nearest_first: &[Mark],
-    reader: NodeId,
-    subjects: &mut Subjects,
-) -> Result<usize, ViewError> {
-    let mut bytes = 0;
-    for (taken, mark) in nearest_first.iter().enumerate() {
-        if bytes > EXCERPT_SIDE_BYTES {
-            return Ok(taken);
+impl Search<'_> {
+    /// Returns how many of the messages have room for their values: at least one, if there is one.
+    fn fill_side(&mut self, nearest_first: &[Mark]) -> Result<usize, ViewError> {
+        let mut bytes = 0;
+        for (taken, mark) in nearest_first.iter().enumerate() {
+            if bytes > EXCERPT_SIDE_BYTES {
+                return Ok(taken);
+            }
+            bytes += self.add(Lookup::of_message(mark.hash(), mark.author(), self.reader))?;
         }
-        let lookup = Lookup::of_message(mark.hash(), mark.author(), reader);
-        let set = lookup.read(view)?;
-        bytes += set.bytes();
-        subjects.sets.insert(lookup.subject, Arc::new(set));
+        Ok(nearest_first.len())
     }
-    Ok(nearest_first.len())
+
+    /// Returns the bytes that it adds.
+    fn add(&mut self, mut lookup: Lookup) -> Result<usize, ViewError> {
+        let btree_map::Entry::Vacant(place) = self.found.sets.entry(lookup.subject) else {
+            return Ok(0);
+        };
+        if self.kind != RequestKind::Values {
+            lookup = lookup.counting_erased_bytes();
+        }
+        let set = place.insert(Arc::new(lookup.read(self.view, &self.members)?));
+        Ok(set.slots.values().map(|value| lookup.size_of(value)).sum())
+    }
 }
 
 /// What a query asks about, given the messages of its answer.
@@ -101,7 +129,7 @@ pub(super) fn all(subjects: &Subjects) -> impl Iterator<Item = &Labelled> {
 pub(super) fn findings(subjects: &Subjects) -> ValueFindings {
     let mut partial = Vec::new();
     for (subject, set) in &subjects.sets {
-        if set.omitted > 0 || set.older.is_some() {
+        if !set.is_whole() {
             partial.push(Omission {
                 subject: *subject,
                 omitted: set.omitted,
@@ -116,34 +144,38 @@ pub(super) fn findings(subjects: &Subjects) -> ValueFindings {
     }
 }
 
+/// One for each omission in the [`findings`].
+pub(super) fn omitted_digests(subjects: &Subjects) -> Vec<Digest> {
+    let sets = subjects.sets.values();
+    sets.filter_map(|set| set.omitted_digest).collect()
+}
+
 /// Sorts the authentic values by subject. Returns `None` if they are not those that the provider has signed
-/// for.
+/// for. Whether their authors were asked for is left to the engine, which has the roster.
 pub(super) fn verify(
     lookups: &[Lookup],
     received: Vec<Labelled>,
     findings: &ValueFindings,
+    digests: &[Digest],
 ) -> Result<Option<Subjects>, Violation> {
-    let mut sets: BTreeMap<SubjectId, (&Lookup, ValueSet)> = BTreeMap::new();
+    let mut sets: BTreeMap<SubjectId, ValueSet> = BTreeMap::new();
     for lookup in lookups {
-        sets.insert(lookup.subject, (lookup, lookup.nothing()));
+        sets.insert(lookup.subject, lookup.nothing());
     }
     for value in received {
         let asked = sets.get_mut(&value.label().subject);
-        let (lookup, set) = asked.ok_or(Violation::UnaskedValue)?;
-        if !lookup.admits(value.entry().signer()) {
-            return Err(Violation::UnaskedValue);
-        }
-        set.merge(value);
+        asked.ok_or(Violation::UnaskedValue)?.merge(value);
     }
-    for omission in &findings.partial {
+    for (index, omission) in findings.partial.iter().enumerate() {
         let asked = sets.get_mut(&omission.subject);
-        let (_, set) = asked.ok_or(Violation::UnaskedValue)?;
+        let set = asked.ok_or(Violation::UnaskedValue)?;
         set.omitted = omission.omitted;
+        set.omitted_digest = digests.get(index).copied();
         set.older = omission.older;
     }
     let sets = sets.into_iter();
     let subjects = Subjects {
-        sets: sets.map(|(id, (_, set))| (id, Arc::new(set))).collect(),
+        sets: sets.map(|(id, set)| (id, Arc::new(set))).collect(),
         withheld_labels: findings.withheld_labels,
     };
     let arrived: SetSum = all(&subjects).map(|value| value.entry().hash()).collect();

@@ -17,6 +17,7 @@ use crate::{
     client::ClientConfig,
     fault::{Fault, Violation},
     output::{ClientEnd, CutReason},
+    refresh::Digest,
     unread::UnreadCount,
     value::{Labelled, Subjects},
 };
@@ -35,13 +36,15 @@ pub struct Excerpt {
 /// The last message of an answer.
 pub(super) enum End {
     Excerpt(Signed<ExcerptMarker>),
-    Query(Box<QueryEnd>),
+    /// With the digests that came before it.
+    Query(Box<QueryEnd>, Vec<Digest>),
 }
 
 /// What the provider has signed for this request.
 struct Statement {
     marker: ExcerptMarker,
     values: Option<ValueFindings>,
+    omitted: Vec<Digest>,
     unread: Option<UnreadCount>,
 }
 
@@ -78,7 +81,7 @@ pub(super) fn verify(
 ) -> Result<ClientEnd, Fault> {
     let statement = match end {
         End::Excerpt(signed) => open(config, signed)?,
-        End::Query(end) => open_query(config, query, *end)?,
+        End::Query(end, omitted) => open_query(config, query, *end, omitted)?,
     };
     let marker = statement.marker;
     if !judged.waiting.is_empty() {
@@ -126,7 +129,7 @@ pub(super) fn verify(
     let mut subjects = None;
     if let Some(findings) = &statement.values {
         let lookups = values::lookups(query, messages.keys(), config.me);
-        subjects = values::verify(&lookups, labelled, findings)?;
+        subjects = values::verify(&lookups, labelled, findings, &statement.omitted)?;
         if subjects.is_none() {
             return Ok(cut(CutReason::Set));
         }
@@ -184,12 +187,18 @@ fn open(config: &ClientConfig, signed: Signed<ExcerptMarker>) -> Result<Statemen
     Ok(Statement {
         marker,
         values: None,
+        omitted: Vec::new(),
         unread: None,
     })
 }
 
 /// The same for a query, whose marker also binds the query itself (`VAL-8`).
-fn open_query(config: &ClientConfig, query: &Query, end: QueryEnd) -> Result<Statement, Violation> {
+fn open_query(
+    config: &ClientConfig,
+    query: &Query,
+    end: QueryEnd,
+    omitted: Vec<Digest>,
+) -> Result<Statement, Violation> {
     let QueryEnd {
         mut findings,
         marker,
@@ -198,13 +207,14 @@ fn open_query(config: &ClientConfig, query: &Query, end: QueryEnd) -> Result<Sta
     let binding = (config.topic, config.me, config.request);
     let is_answer = findings.messages.is_some() == query.extent().is_some()
         && findings.unread.is_some() == matches!(query, Query::Unread { .. });
-    if marker != QueryMarker::new(binding, query, &findings) {
+    if marker != QueryMarker::new(binding, query, &findings, &omitted) {
         Err(Violation::MarkerRequest)
     } else if !is_answer || !findings.completeness.is_well_formed() {
         Err(Violation::MarkerContent)
     } else {
         Ok(Statement {
             values: findings.values.take(),
+            omitted,
             unread: findings.unread,
             marker: ExcerptMarker::new(binding, findings),
         })

@@ -17,8 +17,8 @@ use osier_core::{
 };
 use osier_reconcile::{Bound, Item, Storage, VectorStorage};
 use osier_view::{
-    LogPage, Lsn, MissingText, Omitted, Outline, Source, StorePoint, Summary, ValueRow, View,
-    ViewError, range_item,
+    LogPage, Lsn, MissingText, Omitted, Outline, OutlineAuthor, Source, StorePoint, Summary,
+    ValueRow, View, ViewError, range_item,
 };
 
 use crate::value::{Labelled, ValueSet};
@@ -412,7 +412,7 @@ impl View for MemoryView {
             let has_content = entry.items().iter().any(|item| item.bytes().is_some());
             outlines.push(Outline {
                 position: *position,
-                author: Some(entry.signer()),
+                author: OutlineAuthor::Known(entry.signer()),
                 is_readable: entry.header().kind().is_message() && has_content,
             });
         }

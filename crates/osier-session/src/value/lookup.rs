@@ -2,18 +2,26 @@
 //!
 //! A provider, a complete node and a reader who combines several answers all choose here, so they agree.
 
-use std::cmp::Reverse;
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet, btree_map},
+};
 
-use osier_core::{EntryHash, Item, NodeId, SubjectId, ValueContent, WireEntry};
-use osier_view::{Mark, ValueRow, View, ViewError};
+use osier_core::{EntryHash, Item, MemberId, NodeId, SetSum, SubjectId, ValueContent, WireEntry};
+use osier_view::{Mark, Members, ValueRow, View, ViewError};
 use serde::{Deserialize, Serialize};
 
-use super::{Labelled, ValueSet};
+use super::{
+    Labelled, ValueSet,
+    share::{Candidate, share},
+};
 use crate::{
     excerpt::trusted,
     limit::{
-        FAVOURED_VALUES, MESSAGE_VALUES, SUBJECT_VALUES, ValueQuota, WITHHELD_LABELS_COUNTED_MAX,
+        FAVOURED_VALUES, MESSAGE_VALUES, OUTDATED_BYTES_DIVISOR, SUBJECT_VALUES, ValueQuota,
+        WITHHELD_LABELS_COUNTED_MAX,
     },
+    refresh::Digest,
     transfer::damaged,
 };
 
@@ -21,7 +29,7 @@ use crate::{
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ValueQuery {
     pub subject: SubjectId,
-    /// Only the values of these, ascending.
+    /// Only the values of these devices' members, ascending. In wire version 9, only those of the devices.
     pub members: Option<Vec<NodeId>>,
     /// Only those at or before this mark.
     pub upto: Option<Mark>,
@@ -31,18 +39,47 @@ pub struct ValueQuery {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lookup {
     pub subject: SubjectId,
+    /// The devices whose values are read.
     pub members: Option<Vec<NodeId>>,
     pub upto: Option<Mark>,
     quota: ValueQuota,
     message_author: Option<NodeId>,
-    /// Each of these has a quota of its own, so that no crowd hides their values.
+    /// The member of each has a quota of its own, so that no crowd hides its values.
     favoured: Vec<NodeId>,
+    counts_erased_bytes: bool,
 }
 
-/// What is left of a quota.
-struct Room {
-    left: ValueQuota,
-    is_unused: bool,
+type Read<'a> = &'a mut dyn FnMut(&ValueRow) -> Result<Labelled, ViewError>;
+
+/// Spares a second read of the entries that are chosen, and keeps no more than an answer could have.
+struct Reader<'a> {
+    read: Read<'a>,
+    kept: BTreeMap<Mark, Labelled>,
+    bytes: usize,
+}
+
+/// The candidates that share one quota.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Group {
+    favoured: Option<MemberId>,
+    /// The other entries are cleared, retracted or replaced. They outdate what another archive may send.
+    is_current: bool,
+}
+
+impl ValueQuery {
+    /// The same query, with every device of its members named.
+    #[must_use]
+    pub fn with_all_devices(&self, members: &dyn Members) -> Self {
+        let mut query = self.clone();
+        if let Some(named) = &mut query.members {
+            let all = named
+                .iter()
+                .flat_map(|device| members.devices(members.member(*device)));
+            let all: BTreeSet<NodeId> = all.collect();
+            *named = all.into_iter().collect();
+        }
+        query
+    }
 }
 
 impl Lookup {
@@ -57,6 +94,7 @@ impl Lookup {
             },
             message_author: None,
             favoured: Vec::new(),
+            counts_erased_bytes: false,
         }
     }
 
@@ -69,34 +107,49 @@ impl Lookup {
             quota: MESSAGE_VALUES,
             message_author: Some(author),
             favoured: vec![author, reader],
+            counts_erased_bytes: false,
         }
     }
 
-    /// The same for only one member, and on all pages.
+    /// The same for only one device, and on all pages.
     #[must_use]
-    pub fn only_of(mut self, member: NodeId) -> Self {
-        let members = if self.admits(member) {
-            vec![member]
-        } else {
-            Vec::new()
-        };
-        self.members = Some(members);
+    pub fn only_of(mut self, device: NodeId) -> Self {
+        let is_named = self.members.is_none_or(|named| named.contains(&device));
+        self.members = Some(Vec::from_iter(is_named.then_some(device)));
         self.upto = None;
         self.quota = SUBJECT_VALUES;
         self
     }
 
-    pub fn admits(&self, author: NodeId) -> bool {
-        let members = self.members.as_ref();
-        members.is_none_or(|members| members.contains(&author))
+    /// For a client of release 0.3.0, which counts erased content towards the size of an answer that it accepts.
+    #[must_use]
+    pub(crate) const fn counting_erased_bytes(mut self) -> Self {
+        self.counts_erased_bytes = true;
+        self
     }
 
-    pub fn favours(&self, author: NodeId) -> bool {
-        self.favoured.contains(&author)
+    pub fn admits(&self, author: NodeId, members: &dyn Members) -> bool {
+        let is_its = |named: &NodeId| members.are_one_member(*named, author);
+        self.members
+            .as_ref()
+            .is_none_or(|named| named.iter().any(is_its))
+    }
+
+    pub fn favours(&self, author: NodeId, members: &dyn Members) -> bool {
+        let mut favoured = self.favoured.iter();
+        favoured.any(|device| members.are_one_member(*device, author))
     }
 
     pub const fn limit(&self) -> usize {
         self.quota.values as usize
+    }
+
+    pub(crate) fn size_of(&self, value: &Labelled) -> usize {
+        if self.counts_erased_bytes {
+            value.entry().size()
+        } else {
+            value.size()
+        }
     }
 
     /// The answer for a subject without values.
@@ -107,8 +160,8 @@ impl Lookup {
         }
     }
 
-    /// Scans the index of the subject, and reads only the entries that it chooses.
-    pub fn read(&self, view: &dyn View) -> Result<ValueSet, ViewError> {
+    /// Scans the index of the subject, and reads only the entries that it needs to choose.
+    pub fn read(&self, view: &dyn View, members: &dyn Members) -> Result<ValueSet, ViewError> {
         let mut rows = Vec::new();
         // No name has this hash, and the store lists the entries without a label under it.
         if self.subject == SubjectId::UNKNOWN {
@@ -120,69 +173,150 @@ impl Lookup {
         };
         match &self.members {
             None => view.values(&self.subject, None, &mut collect)?,
-            Some(members) => {
-                for member in members {
-                    view.values(&self.subject, Some(member), &mut collect)?;
+            Some(devices) => {
+                for device in devices {
+                    view.values(&self.subject, Some(device), &mut collect)?;
                 }
             }
         }
-        self.choose(rows, &mut |row| read_value(view, row))
+        self.choose(rows, members, &mut |row| read_value(view, row))
     }
 
-    /// Takes the newest of `rows` that fit.
+    /// Takes those of `rows` that fit.
     pub fn choose(
         &self,
         mut rows: Vec<ValueRow>,
-        read: &mut dyn FnMut(&ValueRow) -> Result<Labelled, ViewError>,
+        members: &dyn Members,
+        read: Read<'_>,
     ) -> Result<ValueSet, ViewError> {
         rows.sort_unstable_by_key(|row| Reverse(row.mark));
-        let mut rooms = vec![Room::new(self.quota)];
-        rooms.extend(self.favoured.iter().map(|_| Room::new(FAVOURED_VALUES)));
-        let mut set = self.nothing();
-        for row in &rows {
-            if self.upto.is_none_or(|upto| row.mark <= upto) {
-                let mut favoured = self.favoured.iter();
-                let place = favoured.position(|node| *node == row.mark.author());
-                let room = &mut rooms[place.map_or(0, |place| place + 1)];
-                if let Some(value) = room.take(|| read(row))? {
-                    set.merge(value);
-                    continue;
-                }
-                set.older.get_or_insert(row.mark);
-            }
-            set.omitted += u64::from(row.is_standing);
+        let mut candidates = Vec::new();
+        for row in rows {
+            let member = members.member(row.mark.author());
+            candidates.push(Candidate { row, member });
         }
+        let mut reader = Reader::new(read);
+        let successors = successors_on_other_devices(&candidates, &mut reader)?;
+        let is_current = |row: &ValueRow| row.is_standing && !successors.contains_key(&row.mark);
+        let chosen = self.fit(&candidates, members, &is_current, &mut reader)?;
+
+        let mut set = self.nothing();
+        let mut omitted = SetSum::EMPTY;
+        let mut outdated = None;
+        for Candidate { row, .. } in &candidates {
+            // Without its successor, a replaced value would seem to be current.
+            let successor = successors.get(&row.mark);
+            if chosen.contains(&row.mark) && successor.is_none_or(|mark| chosen.contains(mark)) {
+                set.merge(reader.read(row)?);
+            } else if is_current(row) {
+                omitted.insert(&row.mark.hash());
+                set.older = set.older.or(self.is_on_page(row).then_some(row.mark));
+            } else {
+                outdated.get_or_insert(row.mark.min(self.upto.unwrap_or(row.mark)));
+            }
+        }
+        set.omitted = omitted.count();
+        if set.omitted == 0 {
+            set.older = outdated;
+        }
+        set.omitted_digest = (!set.is_whole()).then(|| Digest::of(&omitted));
         Ok(set)
+    }
+
+    fn fit(
+        &self,
+        candidates: &[Candidate],
+        members: &dyn Members,
+        is_current: &dyn Fn(&ValueRow) -> bool,
+        reader: &mut Reader<'_>,
+    ) -> Result<BTreeSet<Mark>, ViewError> {
+        let favoured: Vec<MemberId> = self
+            .favoured
+            .iter()
+            .map(|node| members.member(*node))
+            .collect();
+        let mut groups: BTreeMap<Group, Vec<Candidate>> = BTreeMap::new();
+        for candidate in candidates.iter().filter(|one| self.is_on_page(&one.row)) {
+            let group = Group {
+                favoured: Some(candidate.member).filter(|member| favoured.contains(member)),
+                is_current: is_current(&candidate.row),
+            };
+            groups.entry(group).or_default().push(*candidate);
+        }
+        let mut chosen = BTreeSet::new();
+        for (group, mut candidates) in groups {
+            let mut quota = group.favoured.map_or(self.quota, |_| FAVOURED_VALUES);
+            if !group.is_current {
+                quota.bytes /= OUTDATED_BYTES_DIVISOR;
+            }
+            if self.wants_only_the_newest() {
+                candidates.truncate(self.limit());
+            }
+            let mut size_of = |row: &ValueRow| Ok(self.size_of(&reader.read(row)?));
+            let fitting = share(&candidates, quota, &mut size_of)?;
+            chosen.extend(fitting.iter().map(|candidate| candidate.row.mark));
+        }
+        Ok(chosen)
+    }
+
+    /// An application that sets a limit pages through a list, and expects no gaps in a page.
+    const fn wants_only_the_newest(&self) -> bool {
+        self.message_author.is_none() && self.quota.values < SUBJECT_VALUES.values
+    }
+
+    fn is_on_page(&self, row: &ValueRow) -> bool {
+        self.upto.is_none_or(|upto| row.mark <= upto)
     }
 }
 
-impl Room {
-    const fn new(left: ValueQuota) -> Self {
+impl<'a> Reader<'a> {
+    fn new(read: Read<'a>) -> Self {
         Self {
-            left,
-            is_unused: true,
+            read,
+            kept: BTreeMap::new(),
+            bytes: 0,
         }
     }
 
-    /// After one value that does not fit, none does: a smaller one would leave a gap.
-    fn take(
-        &mut self,
-        read: impl FnOnce() -> Result<Labelled, ViewError>,
-    ) -> Result<Option<Labelled>, ViewError> {
-        if self.left.values == 0 {
-            return Ok(None);
+    fn read(&mut self, row: &ValueRow) -> Result<Labelled, ViewError> {
+        if let Some(kept) = self.kept.get(&row.mark) {
+            return Ok(kept.clone());
         }
-        let value = read()?;
-        let size = value.entry().size();
-        if size > self.left.bytes && !self.is_unused {
-            self.left.values = 0;
-            return Ok(None);
+        let value = (self.read)(row)?;
+        if self.bytes < SUBJECT_VALUES.bytes {
+            self.bytes += value.size();
+            self.kept.insert(row.mark, value.clone());
         }
-        self.is_unused = false;
-        self.left.values -= 1;
-        self.left.bytes = self.left.bytes.saturating_sub(size);
-        Ok(Some(value))
+        Ok(value)
     }
+}
+
+/// For each entry whose key its member has set or cleared later in another slot, the latest such entry (`CLO-9`).
+/// Slots differ between devices, so this reads the keys, but only of the members that have written on several.
+fn successors_on_other_devices(
+    newest_first: &[Candidate],
+    reader: &mut Reader<'_>,
+) -> Result<BTreeMap<Mark, Mark>, ViewError> {
+    let mut devices = BTreeMap::new();
+    let mut with_several = BTreeSet::new();
+    for Candidate { row, member } in newest_first {
+        if *devices.entry(*member).or_insert(row.mark.author()) != row.mark.author() {
+            with_several.insert(*member);
+        }
+    }
+    let mut latest = BTreeMap::new();
+    let mut successors = BTreeMap::new();
+    for Candidate { row, member } in newest_first {
+        if with_several.contains(member)
+            && let Some(content) = reader.read(row)?.content()
+        {
+            match latest.entry((*member, content.key)) {
+                btree_map::Entry::Vacant(place) => _ = place.insert(row.mark),
+                btree_map::Entry::Occupied(later) => _ = successors.insert(row.mark, *later.get()),
+            }
+        }
+    }
+    Ok(successors)
 }
 
 /// The values that a store holds without their label (`VAL-6`).

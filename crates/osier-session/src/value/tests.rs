@@ -1,15 +1,15 @@
 //! Queries between the two machines.
 
 use osier_core::{
-    Entry, Instant, Signed, SubjectId, Timestamp, Verified,
+    Entry, Instant, Retraction, Signed, SubjectId, Timestamp, Verified,
     testing::{Chain, secret},
 };
 use osier_view::Mark;
 
 use crate::{
     Anchor, ClientEnd, CutReason, Excerpt, ExcerptProvider, ExcerptSession, Extent, Fault, Message,
-    Query, QueryMarker, Session, SessionOutput, ValueQuery, ValueSet, Violation,
-    limit::{EXCERPT_SIDE_BYTES, MESSAGE_VALUES},
+    Query, QueryMarker, RequestKind, Session, SessionOutput, ValueQuery, ValueSet, Violation,
+    limit::{EXCERPT_BYTES_MAX, EXCERPT_SIDE_BYTES, MESSAGE_VALUES},
     testing::{MemorySource, PairConfig},
 };
 
@@ -32,9 +32,18 @@ fn exchange(
     (query, served): (&Query, &Query),
     tamper: impl FnOnce(&mut Vec<Message>),
 ) -> ClientEnd {
+    exchange_in(query.kind(), entries, (query, served), tamper)
+}
+
+fn exchange_in(
+    kind: RequestKind,
+    entries: &[Verified<Entry>],
+    (query, served): (&Query, &Query),
+    tamper: impl FnOnce(&mut Vec<Message>),
+) -> ClientEnd {
     let now = Instant::START;
     let config = PairConfig::new(&MemorySource::new(1), &MemorySource::with(2, entries));
-    let mut client = ExcerptSession::new(config.client_config(), query.clone(), now).unwrap();
+    let mut client = ExcerptSession::new(config.client_config(), query.clone(), kind, now).unwrap();
     let [Message::Hello(hello), Message::Query(_)] = &sent(&mut client)[..] else {
         panic!("the request is two messages");
     };
@@ -98,7 +107,7 @@ fn pages_have_each_current_value_once_and_all_have_the_count() {
     entries.push(writer.set("other list", "0", Some("elsewhere")));
     let mut seen = Vec::new();
     let mut upto = None;
-    for expected in [10, 10, 5] {
+    for expected in [11, 10, 4] {
         let excerpt = fetch(&entries, &list(10, upto));
         let page = only_set(&excerpt);
         assert_eq!((page.slots.len(), page.count()), (expected, 24));
@@ -112,6 +121,48 @@ fn pages_have_each_current_value_once_and_all_have_the_count() {
     assert_eq!(seen, current);
     assert_eq!(only_set(&fetch(&entries, &list(0, None))).count(), 24);
     assert_eq!(only_set(&fetch(&[], &list(10, None))).count(), 0);
+}
+
+/// `VAL-7`.
+#[test]
+fn a_member_with_many_or_large_values_leaves_the_others_their_places() {
+    let message = chain(3).next(b"text");
+    let large = "x".repeat(60_000);
+    for (count, text) in [(100, Some("yes")), (5, Some(&*large)), (100, None)] {
+        let mut entries = vec![message.clone()];
+        entries.extend((10..20).map(|n| chain(n).set_on(&message, "reaction", Some("yes"))));
+        let mut flooder = chain(4);
+        flooder.at(1 << 45);
+        entries.extend((0..count).map(|n| flooder.set_on(&message, &n.to_string(), text)));
+        let excerpt = fetch(&entries, &screen(1));
+        let set = only_set(&excerpt);
+        let of_others = set
+            .slots
+            .keys()
+            .filter(|(author, _)| *author != secret(4).node_id());
+        assert_eq!(of_others.count(), 10);
+        assert!(set.omitted_digest.is_some());
+    }
+}
+
+/// `VAL-14`: release 0.3.0 adds up the declared sizes, and knows no digests.
+#[test]
+fn an_answer_in_version_9_has_no_more_erased_bytes_than_its_client_accepts() {
+    let large = "x".repeat(60_000);
+    let mut writer = chain(3);
+    let values =
+        (0..600).map(|n| Retraction::erase(&writer.set("list", &n.to_string(), Some(&large))));
+    let entries: Vec<_> = values.collect();
+    let query = list(10_000, None);
+    assert!(only_set(&fetch(&entries, &query)).is_whole());
+    let ClientEnd::Excerpted(excerpt) =
+        exchange_in(RequestKind::Query, &entries, (&query, &query), |_| {})
+    else {
+        panic!("it is answered");
+    };
+    let set = only_set(&excerpt);
+    let declared: usize = set.slots.values().map(|value| value.entry().size()).sum();
+    assert!(declared < EXCERPT_BYTES_MAX && set.omitted_digest.is_none());
 }
 
 /// `VAL-7`: the client is node 1.
@@ -200,6 +251,13 @@ fn an_answer_that_differs_from_its_marker_or_query_proves_nothing() {
         }
     });
     assert_eq!(end, violation(Violation::MarkerSigner));
-    let end = exchange(&entries, (&query, &list(1, None)), |_| {});
+    let short = list(1, None);
+    let end = exchange(&entries, (&query, &short), |answer| {
+        answer.retain(|message| !matches!(message, Message::Omitted(_)));
+    });
+    assert_eq!(end, violation(Violation::MarkerRequest));
+    let end = exchange(&entries, (&short, &short), |answer| {
+        answer.retain(|message| !matches!(message, Message::Omitted(_)));
+    });
     assert_eq!(end, violation(Violation::MarkerRequest));
 }

@@ -56,12 +56,6 @@ pub enum Exemption {
     UnauthenticFlood,
     /// A session is cut while only one side has heard of a change of write access.
     AccessInTransit,
-
-    // Known faults. Each has a scenario in `tests/it/scenarios/known_fault.rs`, which its fix must change.
-    /// Among the values that a page leaves out, those of one member's devices are counted separately.
-    DevicesCounted,
-    /// An offloaded message has no author, so its own author counts it as unread.
-    OffloadedAuthor,
 }
 
 #[derive(Debug, Default)]

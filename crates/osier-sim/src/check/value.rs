@@ -12,6 +12,9 @@ use osier_roster::Log;
 use osier_session::Mark;
 use osier_sync::Values;
 
+/// The latest entry in each slot of a subject.
+type Slots<'a> = BTreeMap<(NodeId, Slot), &'a Verified<Entry>>;
+
 /// Whose entries are one person's, and who may retract them (`RET-2`, `CLO-9`).
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Authorship<'a> {
@@ -113,7 +116,7 @@ impl<'r> ValueLog<'r> {
         })
     }
 
-    fn latest(&self, subject: SubjectId) -> BTreeMap<(NodeId, Slot), &Verified<Entry>> {
+    fn latest(&self, subject: SubjectId) -> Slots<'_> {
         let mut latest: BTreeMap<_, &Verified<Entry>> = BTreeMap::new();
         for (label, entry) in self.values.values() {
             let slot = (entry.signer(), label.slot);
@@ -132,6 +135,30 @@ impl<'r> ValueLog<'r> {
         is_set && !self.emptied.contains(&entry.hash()) && !self.retracts(entry)
     }
 
+    /// The later entries in which the same person has set or cleared a value's key on another device.
+    fn successors<'a>(
+        &'a self,
+        slots: &'a Slots<'a>,
+        value: &'a Entry,
+    ) -> impl Iterator<Item = &'a Verified<Entry>> {
+        let device = value.header().author();
+        slots.values().copied().filter(move |later| {
+            later.signer() != device
+                && self.authorship.are_one_person(later.signer(), device)
+                && Mark::of(later) > Mark::of(value)
+                && key_of(later).is_some_and(|key| key_of(value) == Some(key))
+                && !self.retracts(later)
+        })
+    }
+
+    /// Whether nothing that a reader may know of takes an entry's key from it.
+    fn stands_firm(&self, slots: &Slots<'_>, entry: &Verified<Entry>) -> bool {
+        slots.values().any(|latest| latest.hash() == entry.hash())
+            && !self.emptied.contains(&entry.hash())
+            && !self.retracts(entry)
+            && !matches!(self.authorship, Authorship::Members(log, _) if log.disputes(entry))
+    }
+
     /// `self` has what the screen must reflect. `allowed` also has what it may.
     pub(crate) fn refutes(
         &self,
@@ -140,7 +167,8 @@ impl<'r> ValueLog<'r> {
         shown: &Values,
     ) -> Vec<WrongValue> {
         let mut wrong = Vec::new();
-        let mut unseen = self.latest(subject);
+        let (required, possible) = (self.latest(subject), allowed.latest(subject));
+        let mut unseen = required.clone();
         for value in shown.list.iter() {
             let hash = value.mark.hash();
             let Some((label, entry)) = allowed.values.get(&hash) else {
@@ -158,7 +186,11 @@ impl<'r> ValueLog<'r> {
                 wrong.push(WrongValue::ShowsWhatNobodyHas(hash));
             } else if self.retracts(entry) {
                 wrong.push(WrongValue::ShowsRetracted(hash));
-            } else if latest.is_some_and(|latest| version(latest) > version(entry)) {
+            } else if latest.is_some_and(|latest| version(latest) > version(entry))
+                || self
+                    .successors(&required, entry)
+                    .any(|later| allowed.stands_firm(&possible, later))
+            {
                 wrong.push(WrongValue::ShowsOverwritten(hash));
             }
         }
@@ -169,12 +201,9 @@ impl<'r> ValueLog<'r> {
                     && version(later) >= version(entry)
                     && (!allowed.is_set(later) || shown.older >= Some(Mark::of(later)))
             });
-            let is_replaced = shown.list.iter().any(|value| {
-                value.author != entry.signer()
-                    && self.authorship.are_one_person(value.author, entry.signer())
-                    && key_of(entry).as_ref() == Some(&value.key)
-                    && value.mark > Mark::of(entry)
-            });
+            let is_replaced = [&required, &possible]
+                .iter()
+                .any(|latest| self.successors(latest, entry).next().is_some());
             let is_withheld = shown.withheld > 0
                 && matches!(self.authorship, Authorship::Members(log, _) if log.disputes(entry));
             if self.is_set(entry) && is_on_page && !is_withheld && !is_ended && !is_replaced {
@@ -183,32 +212,23 @@ impl<'r> ValueLog<'r> {
         }
         // Only archives that agree have one count.
         let count = self.count(subject);
-        let is_agreed =
-            self.latest(subject) == allowed.latest(subject) && count == allowed.count(subject);
+        let is_agreed = required == possible && count == allowed.count(subject);
         if is_agreed && shown.withheld == 0 && shown.count != count {
             wrong.push(WrongValue::Miscounts(subject, count));
         }
         wrong
     }
 
-    /// The values that are set, of each device, also if their content is withheld.
-    pub(crate) fn counted(&self, subject: SubjectId) -> impl Iterator<Item = &Verified<Entry>> {
-        self.latest(subject).into_values().filter(|entry| {
+    /// The values that are set and not replaced, also if their content is withheld.
+    fn count(&self, subject: SubjectId) -> u64 {
+        let latest = self.latest(subject);
+        let counted = latest.values().filter(|entry| {
             let is_withheld = self.withheld.contains(&entry.hash())
                 && Label::of(entry).is_some_and(|label| label.is_set)
                 && !self.retracts(entry);
-            self.is_set(entry) || is_withheld
-        })
-    }
-
-    pub(crate) fn count(&self, subject: SubjectId) -> u64 {
-        let mut keys = BTreeSet::new();
-        for entry in self.counted(subject) {
-            // Without its content, a value has no key that could equal another's.
-            let key = key_of(entry).ok_or(entry.hash());
-            keys.insert((self.authorship.person(entry.signer()), key));
-        }
-        keys.len() as u64
+            (self.is_set(entry) || is_withheld) && self.successors(&latest, entry).next().is_none()
+        });
+        counted.count() as u64
     }
 }
 

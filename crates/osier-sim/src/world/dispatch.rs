@@ -245,6 +245,9 @@ impl fmt::Display for Brief<'_> {
             Input::Publish {
                 command, entries, ..
             } => write!(f, "publish {command:?} {} entries", entries.len()),
+            Input::SetValue {
+                command, overwrite, ..
+            } => write!(f, "set {command:?} {overwrite:?}"),
             other => write!(f, "{other:?}"),
         }
     }

@@ -55,7 +55,7 @@ impl World {
             Action::CountUnread { node, topic } => self.count_unread(node, topic),
             Action::Deed { node, deed } if !self.calm => self.perform(node, deed),
             Action::ReadValues { node, topic, limit } if self.can_read(node, topic) => {
-                self.open_values(node, topic, limit);
+                self.open_any_values(node, topic, limit);
             }
             Action::Start { node } => self.start_if_possible(node),
             Action::Crash { node, wipe, span } if self.is_up(node) && !self.calm => {

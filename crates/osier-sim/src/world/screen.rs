@@ -104,9 +104,7 @@ impl World {
                 self.screen(id);
             }
             let reader = &self.readers[&id];
-            if self.now < reader.screen.next_look && reader.screen.differences.is_empty()
-                || !reader.is_watched()
-            {
+            if self.now < reader.screen.next_look && reader.screen.differences.is_empty() {
                 continue;
             }
             let archives = self.archives_in_reach(reader);

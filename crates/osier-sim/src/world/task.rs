@@ -2,16 +2,14 @@
 //!
 //! A task ends with its node, or when one of its commands fails.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
-use osier_core::{NodeSecret, RecordHash, SubjectId};
-use osier_session::{Mark, ValueQuery, stored_entry};
+use osier_core::{NodeSecret, RecordHash};
 use osier_sync::{
-    CommandId, Overwrite, Replacement, ReplacementStep, Reply, RosterCommand, Scope, TimelineId,
-    Unproven, Wanted, has_joined,
+    CommandId, Replacement, ReplacementStep, Reply, RosterCommand, TimelineId, has_joined,
 };
 
-use super::{Event, NodeEvent, World, space::Link, unread::Count};
+use super::{Event, NodeEvent, World, space::Link, unread::Count, value::ValueWrite};
 use crate::{
     clock::{MS, SEC, Time},
     event::NodeIndex,
@@ -30,18 +28,10 @@ pub(crate) enum Task {
     ShareLink(NodeSecret),
     /// With the new server.
     Replace(Replacement, NodeIndex),
-    /// The command has set a value.
-    NoteValue(ValueWrite),
-    ReadOtherDevices(ValueWrite),
-    RetractOtherDevice(ValueWrite, TimelineId),
+    /// The command has set or cleared a value.
+    FinishValue(ValueWrite),
+    RetractFromOtherDevices(ValueWrite, TimelineId),
     Count(Count),
-}
-
-#[derive(Debug)]
-pub(crate) struct ValueWrite {
-    pub(super) topic: usize,
-    pub(super) subject: SubjectId,
-    pub(super) overwrite: Overwrite,
 }
 
 impl World {
@@ -79,17 +69,11 @@ impl World {
             (Task::Replace(replacement, server), _) => {
                 self.continue_replacement(node, replacement, server);
             }
-            (Task::NoteValue(mut write), Reply::Published(hashes)) => {
-                let stored = stored_entry(&*self.view(node, write.topic), &hashes[0])
-                    .expect("memory can be read");
-                write.overwrite = write
-                    .overwrite
-                    .with_value(stored.map(|entry| Mark::of(&entry)));
-                self.read_other_devices(node, write);
+            (Task::FinishValue(write), Reply::Published(hashes)) => {
+                self.finish_value(node, write, hashes[0]);
             }
-            (Task::ReadOtherDevices(write), _) => self.read_other_devices(node, write),
-            (Task::RetractOtherDevice(write, view), _) => {
-                self.retract_other_device(node, write, view);
+            (Task::RetractFromOtherDevices(write, view), _) => {
+                self.retract_from_other_devices(node, write, view);
             }
             (Task::Count(count), _) => self.finish_count(node, count),
             (task, reply) => unreachable!("{reply:?} does not answer {task:?}"),
@@ -167,33 +151,6 @@ impl World {
             secret: self.space().owner_key.clone(),
             record: RecordHash::first_of(self.control_topic()),
         }
-    }
-
-    fn read_other_devices(&mut self, node: NodeIndex, write: ValueWrite) {
-        let Some(devices) = write.overwrite.devices() else {
-            return;
-        };
-        let query = ValueQuery {
-            subject: write.subject,
-            members: Some(devices.to_vec()),
-            upto: None,
-            limit: 100,
-        };
-        let wanted = Wanted::without_messages(Scope::Values(Arc::new(query)));
-        let view = self.open_reader(node, write.topic, wanted);
-        self.retract_other_device(node, write, view);
-    }
-
-    fn retract_other_device(&mut self, node: NodeIndex, mut write: ValueWrite, view: TimelineId) {
-        let shown = self.screen(view);
-        if write.overwrite.awaits_archives() && matches!(shown.unproven, Some(Unproven::Waiting(_)))
-        {
-            return self.await_view(node, Task::RetractOtherDevice(write, view));
-        }
-        self.close_timeline(view);
-        let target = write.overwrite.on_read(&shown.values);
-        let command = target.and_then(|mark| self.write_retraction(node, write.topic, mark.hash()));
-        self.begin_task(node, command, Task::ReadOtherDevices(write));
     }
 
     /// Each look composes the view, so it comes less often than one for a reply.

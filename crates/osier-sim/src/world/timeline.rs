@@ -34,13 +34,6 @@ pub(super) struct Reader {
     pub(super) screen: Screen,
 }
 
-impl Reader {
-    /// Whether a person looks at it. The others serve a write, and are closed with their first answer.
-    pub(super) fn is_watched(&self) -> bool {
-        !matches!(&self.screen.composer.wanted.scope, Scope::Values(query) if query.members.is_some())
-    }
-}
-
 impl World {
     /// Opens a timeline on the newest messages, or around `anchor`.
     pub fn open_timeline(

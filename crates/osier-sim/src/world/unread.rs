@@ -10,9 +10,9 @@ use osier_session::{Lsn, ReadMark, is_message};
 use osier_sync::{Composition, TimelineId, TimelineVerdict, Unproven};
 
 use super::{World, task::Task};
-use crate::{
-    check::exemption::Exemption, clock::Time, disk::read_log, event::NodeIndex, reach::Feature,
-};
+use crate::{clock::Time, disk::read_log, event::NodeIndex, reach::Feature};
+
+pub(super) const UNREAD_LIMIT: u32 = 1000;
 
 #[derive(Debug)]
 pub(crate) struct Count {
@@ -72,12 +72,10 @@ impl World {
         let me = self.node_id(node);
         let messages = self.checks.messages(self.topic(count.topic));
         let most = messages.filter(|(_, mark)| mark.author() != me).count();
-        if counted > most
-            && !(self.knobs.offloads > 0 && self.checks.excuses(Exemption::OffloadedAuthor))
-        {
+        if counted > most {
             return Some(format!("others have written {most}"));
         }
-        if shown.unread.is_by_date || shown.unread.has_more {
+        if shown.unread.count == UNREAD_LIMIT {
             return None;
         }
         let sources = match self.timeline(count.view)?.verdict {

@@ -3,26 +3,35 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use bytes::Bytes;
-use osier_core::{Entry, EntryHash, Kind, SubjectId, TopicId, ValueDraft, Verified};
-use osier_session::{Lsn, Mark, MarkRange, ReadMark, UnreadQuery, ValueQuery, is_message};
-use osier_sync::{Composition, Overwrite, Scope, TimelineId, TimelineState, Wanted};
-
-use super::{
-    World,
-    task::{Task, ValueWrite},
-    timeline::Reader,
+use osier_core::{Entry, EntryHash, Kind, NodeId, SubjectId, TopicId, ValueDraft, Verified};
+use osier_session::{
+    Labelled, Lsn, Mark, MarkRange, Members, ReadMark, UnreadQuery, ValueQuery, ValueSet,
+    is_message,
 };
+use osier_sync::{
+    Composition, Input, Overwrite, Scope, TimelineId, TimelineState, Unproven, Wanted,
+    limit::CLOCK_CORRECTION_MAX,
+};
+
+use super::{World, task::Task, timeline::Reader, unread::UNREAD_LIMIT};
 use crate::{
-    check::{
-        exemption::Exemption,
-        value::{Authorship, ValueLog, WrongValue},
-    },
+    check::value::{Authorship, ValueLog, WrongValue},
     disk::read_log,
     event::NodeIndex,
 };
 
 /// The subject of the values that are about no message.
 const LIST: &str = "list";
+
+#[derive(Debug)]
+pub(crate) struct ValueWrite {
+    topic: usize,
+    subject: SubjectId,
+    key: String,
+    is_set: bool,
+    /// The value that it must beat.
+    seen: Option<Mark>,
+}
 
 impl World {
     /// Sets or clears a value of a message, or of the list.
@@ -42,24 +51,102 @@ impl World {
             key: key.to_owned(),
             bytes: text.map(|text| Bytes::copy_from_slice(text.as_bytes())),
         };
+        if !self.is_awake(node) {
+            return;
+        }
         let subject = draft.subject;
-        let items = draft.into_items(&self.nodes[node].secret);
-        let command = self.write(node, topic, Kind::VALUE, vec![items.expect("it is small")]);
-        if command.is_some()
-            && let Some(overwrite) =
-                Overwrite::new(&self.authors_at(node, topic), self.node_id(node), key)
+        let items = draft
+            .into_items(&self.nodes[node].secret)
+            .expect("it is small");
+        let overwrite = Overwrite::read(&*self.view(node, topic), subject, key, self.wall(node));
+        let overwrite = Box::new(overwrite.expect("memory can be read"));
+        let write = ValueWrite {
+            topic,
+            subject,
+            key: key.to_owned(),
+            is_set: text.is_some(),
+            seen: self.latest_seen((node, topic), subject, key),
+        };
+        let command = self.command(node, topic, |command, topic| Input::SetValue {
+            command,
+            topic,
+            items,
+            overwrite,
+        });
+        self.begin_task(node, Some(command), Task::FinishValue(write));
+    }
+
+    /// The latest value for a key that a write must beat, of those on the node's disk and screens (`VAL-15`). Another
+    /// person's can be dated too far ahead for that.
+    fn latest_seen(
+        &self,
+        (node, topic): (NodeIndex, usize),
+        subject: SubjectId,
+        key: &str,
+    ) -> Option<Mark> {
+        let log = read_log(&*self.view(node, topic), Lsn::START);
+        let mut seen: Vec<Labelled> = log.into_values().filter_map(Labelled::new).collect();
+        for reader in self.readers.values() {
+            if (reader.node, reader.topic) == (node, self.topic(topic))
+                && self.is_current(node, reader.epoch)
+            {
+                let answers = reader.state.iter().flat_map(|state| &state.subjects);
+                let sets = answers.filter_map(|answer| answer.sets.get(&subject));
+                seen.extend(sets.flat_map(|set| set.slots.values().cloned()));
+            }
+        }
+        let mut latest = ValueSet::default();
+        for value in seen
+            .into_iter()
+            .filter(|value| value.label().subject == subject)
         {
-            let write = ValueWrite {
-                topic,
-                subject,
-                overwrite,
-            };
-            let task = if text.is_some() {
-                Task::NoteValue(write)
-            } else {
-                Task::ReadOtherDevices(write)
-            };
-            self.begin_task(node, command, task);
+            latest.merge(value);
+        }
+        let (me, people) = (self.node_id(node), self.authors_at(node, topic));
+        let plausible_ms = self.wall(node).as_millis() + CLOCK_CORRECTION_MAX.as_millis();
+        let with_key = latest.slots.values().filter(|value| value.has_key(key));
+        let marks = with_key.map(|value| Mark::of(value.entry()));
+        let rivals = marks.filter(|mark| {
+            mark.author() != me
+                && (people.are_one_member(mark.author(), me)
+                    || mark.time().as_millis() <= plausible_ms)
+        });
+        rivals.max()
+    }
+
+    /// The node has acknowledged the write as the entry with this hash.
+    pub(super) fn finish_value(&mut self, node: NodeIndex, write: ValueWrite, hash: EntryHash) {
+        let written = self
+            .checks
+            .values
+            .get(&hash)
+            .map(|value| Mark::of(value.entry()));
+        if written.is_some() && written <= write.seen {
+            self.fail(format!(
+                "n{node}: its value {written:?} loses to {:?}, which it had seen",
+                write.seen
+            ));
+        }
+        let (me, people) = (self.node_id(node), self.authors_at(node, write.topic));
+        if !write.is_set && people.devices(people.member(me)).len() > 1 {
+            let view = self.open_query(node, write.topic, (write.subject, Some(node)), 100);
+            self.retract_from_other_devices(node, write, view);
+        }
+    }
+
+    pub(super) fn retract_from_other_devices(
+        &mut self,
+        node: NodeIndex,
+        write: ValueWrite,
+        view: TimelineId,
+    ) {
+        let shown = self.screen(view);
+        if matches!(shown.unproven, Some(Unproven::Waiting(_))) {
+            return self.await_view(node, Task::RetractFromOtherDevices(write, view));
+        }
+        self.close_timeline(view);
+        for mark in shown.values.set_by_others(self.node_id(node), &write.key) {
+            self.write_retraction(node, write.topic, mark.hash());
         }
     }
 
@@ -88,9 +175,39 @@ impl World {
 
     /// Opens a view on the newest values of the list.
     pub fn open_values(&mut self, node: NodeIndex, topic: usize, limit: u32) -> TimelineId {
+        self.open_query(node, topic, (SubjectId::of_name(LIST), None), limit)
+    }
+
+    /// The same for only the person whose device `of` is.
+    pub fn open_values_of(
+        &mut self,
+        node: NodeIndex,
+        topic: usize,
+        of: NodeIndex,
+        limit: u32,
+    ) -> TimelineId {
+        self.open_query(node, topic, (SubjectId::of_name(LIST), Some(of)), limit)
+    }
+
+    /// Every other view is on one person's values.
+    pub(super) fn open_any_values(&mut self, node: NodeIndex, topic: usize, limit: u32) {
+        let number = usize::try_from(self.next_timeline).expect("few timelines");
+        let of = number
+            .is_multiple_of(2)
+            .then(|| number / 2 % self.nodes_honest());
+        self.open_query(node, topic, (SubjectId::of_name(LIST), of), limit);
+    }
+
+    fn open_query(
+        &mut self,
+        node: NodeIndex,
+        topic: usize,
+        (subject, of): (SubjectId, Option<NodeIndex>),
+        limit: u32,
+    ) -> TimelineId {
         let query = ValueQuery {
-            subject: SubjectId::of_name(LIST),
-            members: None,
+            subject,
+            members: of.map(|of| vec![self.node_id(of)]),
             upto: None,
             limit,
         };
@@ -99,7 +216,10 @@ impl World {
     }
 
     pub fn open_unread(&mut self, node: NodeIndex, topic: usize, since: ReadMark) -> TimelineId {
-        let query = Arc::new(UnreadQuery { since, limit: 1000 });
+        let query = Arc::new(UnreadQuery {
+            since,
+            limit: UNREAD_LIMIT,
+        });
         self.open_reader(node, topic, Wanted::without_messages(Scope::Unread(query)))
     }
 
@@ -140,8 +260,10 @@ impl World {
             // An entry that a set leaves out may be the value, or its successor.
             let is_reflected = sets.any(|set| set.reflects(value) || set.older.is_some());
             let is_stored = view.holds(&hash).expect("memory can be read");
-            let is_asked_for = subjects.contains(&subject)
-                && authors.is_none_or(|authors| authors.contains(&value.entry().signer()));
+            let is_its =
+                |named: &NodeId| state.authors.are_one_member(*named, value.entry().signer());
+            let is_asked_for =
+                subjects.contains(&subject) && authors.is_none_or(|named| named.iter().any(is_its));
             if is_asked_for && !is_reflected && !is_stored {
                 lacking.insert(hash);
             }
@@ -157,8 +279,12 @@ impl World {
         sources: &[NodeIndex],
     ) -> Vec<WrongValue> {
         let mut subjects = Vec::new();
+        let mut named = None;
         match &reader.screen.composer.wanted.scope {
-            Scope::Values(query) => subjects.push((query.subject, &shown.values)),
+            Scope::Values(query) => {
+                subjects.push((query.subject, &shown.values));
+                named = query.members.as_ref();
+            }
             Scope::MessagesWithValues => {
                 for message in shown
                     .messages
@@ -170,11 +296,17 @@ impl World {
             }
             Scope::Messages | Scope::Unread(_) => return Vec::new(),
         }
+        let authorship = self.authorship(reader.node, reader.topic);
+        let is_asked_for = |entry: &Verified<Entry>| {
+            let is_its = |device: &NodeId| authorship.are_one_person(*device, entry.signer());
+            entry.header().kind() != Kind::VALUE
+                || named.is_none_or(|named| named.iter().any(is_its))
+        };
         let log_of = |node: &NodeIndex| {
-            read_log(&*self.nodes[*node].storage.view(reader.topic), Lsn::START).into_values()
+            let log = read_log(&*self.nodes[*node].storage.view(reader.topic), Lsn::START);
+            log.into_values().filter(is_asked_for)
         };
         let mut entries: Vec<Verified<Entry>> = sources.iter().flat_map(log_of).collect();
-        let authorship = self.authorship(reader.node, reader.topic);
         let mut counted = entries.clone();
         counted.retain(|entry| !self.is_revoked_at_a_provider(reader, entry));
         let withheld = self.withheld_at(sources, reader.topic);
@@ -191,16 +323,7 @@ impl World {
         let allowed = ValueLog::of(authorship, entries.iter()).with_withheld(withheld);
         let mut wrong = Vec::new();
         for (subject, values) in subjects {
-            let mut found = required.refutes(&allowed, subject, values);
-            let counts_devices = values.has_more()
-                && (required.count(subject)..=required.counted(subject).count() as u64)
-                    .contains(&values.count);
-            found.retain(|wrong| {
-                !(matches!(wrong, WrongValue::Miscounts(..))
-                    && counts_devices
-                    && self.checks.excuses(Exemption::DevicesCounted))
-            });
-            wrong.extend(found);
+            wrong.extend(required.refutes(&allowed, subject, values));
         }
         wrong
     }

@@ -1,7 +1,7 @@
 //! What the control topic of a closed space keeps beside its empty log (`CLO-12`).
 
-use osier_core::{CompletenessRecord, NodeId, Note, RosterStep, TopicId};
-use osier_view::Lsn;
+use osier_core::{CompletenessRecord, MemberId, NodeId, Note, RosterStep, TopicId};
+use osier_view::{LinkedDevices, Lsn};
 use redb::ReadableTable;
 
 use super::{note, number_or_create};
@@ -97,22 +97,18 @@ impl<T: Transaction> TableSet<T> {
         Ok(row.map_or(*device.as_bytes(), |row| *row.value()))
     }
 
-    /// All devices that the member of `node` has had. Outside a closed space, that is only `node`.
-    pub(crate) fn devices_of_member(&self, topic: TopicNo, node: NodeId) -> Result<Vec<NodeId>> {
+    pub(crate) fn linked_devices(&self, topic: TopicNo) -> Result<LinkedDevices> {
+        let mut linked = LinkedDevices::default();
         let Some(space) = self.ticket(topic)?.and_then(|ticket| ticket.closed_space()) else {
-            return Ok(vec![node]);
+            return Ok(linked);
         };
         let space = self.number_or_unknown(&space)?;
-        let member = self.member_of(space, node)?;
-        // A member has the id of its first device.
-        let mut devices = vec![NodeId::from_bytes(member)];
         for row in self.device.scan(key::prefix(space))? {
             let (key, row) = row?;
-            if *row.value() == member {
-                devices.push(key::fields(key.value())?);
-            }
+            let member = MemberId::from_bytes(*row.value());
+            linked.0.insert(key::fields(key.value())?, member);
         }
-        Ok(devices)
+        Ok(linked)
     }
 }
 

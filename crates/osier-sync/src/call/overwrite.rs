@@ -1,76 +1,126 @@
-//! Which values of a member's other devices a write does away with (`CLO-9`).
+//! How a write of a value beats those that its writer has seen, whatever the clocks (`VAL-15`).
 //!
-//! In a closed space a value is its member's. A device cannot clear the slot of another, so it retracts that one's
-//! value. A view shows only the latest of a member's values, and an earlier one appears once that is gone. The
-//! caller therefore reads and retracts in turn.
+//! Among one device's values the sequence number decides. Between devices the date does, so a new value is dated after
+//! the others for its key.
 
-use osier_core::NodeId;
-use osier_session::{Mark, limit::QUERY_MEMBERS_MAX};
+use osier_core::{NodeId, OrderKey, SubjectId, Timestamp};
+use osier_session::{LatestValues, Mark, Members, Subjects, View, ViewError};
 
-use crate::{authors::Authors, timeline::Values};
+use crate::{limit::CLOCK_CORRECTION_MAX, timeline::horizon};
 
-#[derive(Debug)]
+/// What a node has seen of one subject and key.
+#[derive(Debug, Clone)]
 pub struct Overwrite {
+    subject: SubjectId,
     key: String,
-    write: Attempt,
-    /// Those whose values have yet to be dealt with.
-    devices: Vec<NodeId>,
-    retracted: Vec<Mark>,
-}
-
-#[derive(Debug, Clone, Copy)]
-enum Attempt {
-    /// Only a later value would hide the new one, as from a clock that was ahead.
-    Set(Option<Mark>),
-    Unset,
+    latest: LatestValues,
 }
 
 impl Overwrite {
-    /// For a device that has unset a key. `None` if its member has had no other device.
-    pub fn new(authors: &Authors, me: NodeId, key: &str) -> Option<Self> {
-        let devices = authors.other_devices(me);
-        (!devices.is_empty()).then(|| Self {
+    /// Blocks on the disk.
+    pub fn read(
+        view: &dyn View,
+        subject: SubjectId,
+        key: &str,
+        wall: Timestamp,
+    ) -> Result<Self, ViewError> {
+        let horizon = horizon(wall, osier_core::Duration::default()).time();
+        Ok(Self {
+            subject,
             key: key.to_owned(),
-            write: Attempt::Unset,
-            devices,
-            retracted: Vec::new(),
+            latest: LatestValues::read(view, (subject, key), horizon)?,
         })
     }
 
-    /// The device has set the key instead. `mark` is that of its entry, unless the store has dropped that already.
-    #[must_use]
-    pub const fn with_value(mut self, mark: Option<Mark>) -> Self {
-        self.write = Attempt::Set(mark);
-        self
-    }
-
-    /// The devices whose values to read next. `None` once the write is finished.
-    pub fn devices(&self) -> Option<&[NodeId]> {
-        self.devices.chunks(QUERY_MEMBERS_MAX).next()
-    }
-
-    /// Whether that read waits for the archives. Otherwise it takes what this node has.
-    pub const fn awaits_archives(&self) -> bool {
-        matches!(self.write, Attempt::Unset)
-    }
-
-    /// Takes the result of the read, and returns a value to retract before the next.
-    pub fn on_read(&mut self, values: &Values) -> Option<Mark> {
-        let own = match self.write {
-            Attempt::Set(mark) => mark,
-            Attempt::Unset => None,
-        };
-        for value in values.list.iter() {
-            if value.key == self.key
-                && Some(value.mark) > own
-                && !self.retracted.contains(&value.mark)
-            {
-                self.retracted.push(value.mark);
-                return Some(value.mark);
+    /// Adds what an open view has fetched, and the store may lack.
+    pub(crate) fn add_fetched(&mut self, subjects: &Subjects) {
+        let sets = subjects.sets.get(&self.subject).into_iter();
+        for value in sets.flat_map(|set| set.slots.values()) {
+            let mark = Mark::of(value.entry());
+            if mark.time() >= self.latest.from && value.has_key(&self.key) {
+                self.latest.marks.push(mark);
             }
         }
-        self.devices
-            .drain(..self.devices.len().min(QUERY_MEMBERS_MAX));
-        None
+    }
+
+    /// `None` if there is no later date than that of another device of this member.
+    pub(crate) fn earliest_date(
+        &self,
+        members: &dyn Members,
+        me: NodeId,
+        wall: Timestamp,
+    ) -> Option<Timestamp> {
+        // All members have the key of their name, for example. One absurd date must not spread to all of those.
+        let plausible_ms = wall
+            .as_millis()
+            .saturating_add(CLOCK_CORRECTION_MAX.as_millis());
+        let mut earliest = self.latest.from;
+        for mark in self.latest.marks.iter().filter(|mark| mark.author() != me) {
+            let time_ms = mark.time().as_millis();
+            if time_ms <= plausible_ms || members.are_one_member(mark.author(), me) {
+                earliest = earliest.max(Timestamp::from_millis(time_ms.saturating_add(1)));
+            }
+        }
+        (earliest <= OrderKey::TIME_MAX).then_some(earliest)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use osier_core::{
+        Entry, MemberId, Verified,
+        testing::{Chain, secret, topic},
+    };
+    use osier_session::{LinkedDevices, Source, testing::MemorySource};
+
+    use super::*;
+
+    const NOW_MS: u64 = 1_000_000_000;
+    const HOUR_MS: u64 = 3_600_000;
+    const PHONE: u64 = 2;
+    const STRANGER: u64 = 3;
+
+    /// For a write of node 1, whose member also has `PHONE`.
+    fn earliest_ms(stored: &[Verified<Entry>]) -> Option<u64> {
+        let me = secret(1).node_id();
+        let members = LinkedDevices(
+            [(
+                secret(PHONE).node_id(),
+                MemberId::from_bytes(*me.as_bytes()),
+            )]
+            .into(),
+        );
+        let view = MemorySource::with(1, stored).view(topic()).unwrap();
+        let wall = Timestamp::from_millis(NOW_MS);
+        let overwrite = Overwrite::read(&*view, SubjectId::of_name("todo"), "milk", wall).unwrap();
+        overwrite
+            .earliest_date(&members, me, wall)
+            .map(Timestamp::as_millis)
+    }
+
+    /// `VAL-15`.
+    #[test]
+    fn a_value_follows_its_members_at_any_date_and_others_within_a_day() {
+        for (author, key, ahead_ms, is_followed) in [
+            (STRANGER, "milk", 2 * HOUR_MS, true),
+            (STRANGER, "milk", 27 * HOUR_MS, false),
+            (STRANGER, "eggs", 2 * HOUR_MS, false),
+            (PHONE, "milk", 10_000 * HOUR_MS, true),
+            (1, "milk", 2 * HOUR_MS, false),
+        ] {
+            let value = Chain::new(author)
+                .at(NOW_MS + ahead_ms)
+                .set("todo", key, Some("done"));
+            let after_ms = value.header().time().as_millis() + 1;
+            // The crowd makes it search the subject instead of the future.
+            for crowd in [0, 100] {
+                let mut stored = vec![value.clone()];
+                stored.extend((0..crowd).map(|n| Chain::new(100 + n).at(2 * NOW_MS).next(b"text")));
+                assert_eq!(
+                    earliest_ms(&stored),
+                    Some(if is_followed { after_ms } else { 0 })
+                );
+            }
+        }
     }
 }

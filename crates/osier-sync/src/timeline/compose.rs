@@ -6,11 +6,13 @@ use std::{
     sync::Arc,
 };
 
-use osier_core::{Away, EntryHash, NodeId, Retraction, Seq, SubjectId, Timestamp, TopicId};
+use osier_core::{
+    Away, EntryHash, NodeId, Retraction, Seq, StoreId, SubjectId, Timestamp, TopicId,
+};
 use osier_policy::Archived;
 use osier_session::{
-    Anchor, Lookup, Lsn, Mark, MarkRange, ReadMark, Subjects, UnreadCount, UnreadQuery, View,
-    ViewError, is_message, stored_mark, withheld_labels,
+    Anchor, Lookup, Lsn, Mark, MarkRange, Members, ReadMark, Subjects, UnreadCount, UnreadQuery,
+    View, ViewError, is_message, stored_mark, withheld_labels,
 };
 
 use super::{
@@ -117,7 +119,7 @@ impl Composer {
             early: Vec::new(),
             subjects: Vec::new(),
             stored_values: StoredValues::default(),
-            read_mark: ReadMark::START,
+            read_mark: ReadMark::by_date(Timestamp::default()),
             was_indexing: false,
         }
     }
@@ -162,7 +164,12 @@ impl Composer {
                 }
                 composition.read_mark = self.read_mark.clone();
             }
-            Scope::Unread(query) => composition.unread = self.count(view, state, &query)?,
+            Scope::Unread(query) => {
+                composition.unread = self.count(view, state, &query)?;
+                if composition.unproven.is_none() {
+                    composition.unproven = inexactness(&query, composition.unread);
+                }
+            }
             Scope::Values(_) => {}
         }
         if self.wanted.scope.has_values() {
@@ -248,6 +255,7 @@ impl Composer {
         message.is_pending = self.own().is_pending(&message.entry);
         message.is_undelivered = self.own().is_undelivered(&message.entry);
         message.member = self.authors.member_of(message.author());
+        message.is_own = self.authors.are_one_member(message.author(), self.me);
         if message.removed.is_none() && self.authors.disputes(&message.entry) {
             message.withhold();
         }
@@ -305,7 +313,7 @@ impl Composer {
         let of_message =
             |message: &&mut Message| Lookup::of_message(message.hash(), message.author(), self.me);
         let lookups = match &self.wanted.scope {
-            Scope::Values(query) => vec![Lookup::of_query(query)],
+            Scope::Values(query) => vec![Lookup::of_query(&query.with_all_devices(&self.authors))],
             _ => shown.iter().map(of_message).collect(),
         };
         let mut stored = std::mem::take(&mut self.stored_values);
@@ -333,10 +341,15 @@ impl Composer {
         query: &UnreadQuery,
     ) -> Result<UnreadCount, ViewError> {
         let counts = state.iter().flat_map(|state| &state.unread);
-        match counts.max_by_key(|found| found.precedence()) {
-            Some(found) => Ok(*found),
-            None => query.count(view, state.and_then(|state| state.own_log), self.me),
+        if let Some(found) = counts.max_by_key(|found| found.precedence()) {
+            return Ok(*found);
         }
+        let own_log = state.and_then(|state| state.own_log);
+        query.count(
+            view,
+            own_log.map(|store| since_last_removal(store, view)),
+            self.me,
+        )
     }
 
     const fn own(&self) -> OwnEntries<'_> {
@@ -577,15 +590,34 @@ fn read_mark(view: &dyn View, state: Option<&TimelineState>, shown: &Composition
     let newest = shown.messages.iter().rfind(|message| !message.is_future);
     let time = newest.map(|newest| newest.mark.time()).unwrap_or_default();
     let Some(state) = state.filter(|_| shown.unproven.is_none() && !shown.has_newer) else {
-        return ReadMark::new(time, Vec::new());
+        return ReadMark::by_date(time);
     };
     let mut positions = state.log_ends.clone();
     if let (TimelineVerdict::Proven { began: None, .. }, Some(own)) =
         (&state.verdict, state.own_log)
     {
-        positions.push((own, view.point().last));
+        // Another device asks for this log by its plain id.
+        for log in [own, since_last_removal(own, view)] {
+            positions.push((log, view.point().last));
+        }
+        positions.dedup();
     }
     ReadMark::new(time, positions)
+}
+
+/// The id under which a node counts in its own log. Entries that have left the log can return at new positions, as after
+/// a change of role, so each removal makes it another log.
+fn since_last_removal(store: StoreId, view: &dyn View) -> StoreId {
+    let id = u128::from_be_bytes(*store.as_bytes());
+    StoreId::from_bytes(id.wrapping_add(view.point().pruned.into()).to_be_bytes())
+}
+
+/// Why a count is not proven although its source is (`VAL-12`).
+fn inexactness(query: &UnreadQuery, found: UnreadCount) -> Option<Unproven> {
+    if found.is_by_date {
+        return Some(Unproven::CountedByDate);
+    }
+    query.was_given_up(found).then_some(Unproven::CountGivenUp)
 }
 
 /// Reads the messages that arrived live.

@@ -6,16 +6,19 @@ use osier_core::{
 use osier_session::Mark;
 use osier_status::DegradedReason;
 
-use super::value::Values;
+use super::value::{Value, Values};
 
 /// An entry that is meant to be shown: application data or Nostr events.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct Message {
     /// The entry, with its author, time and items.
     pub entry: Verified<Entry>,
     /// In a closed space, the member whose device has written it.
     pub member: Option<MemberId>,
+    /// Whether this node or another device of its member has written it.
+    pub is_own: bool,
     /// Its place in the timeline.
     pub mark: Mark,
     /// Why none of its items has any bytes, if that is so.
@@ -64,6 +67,11 @@ pub enum Unproven {
     NoAccess,
     /// The disk has refused what follows from a change of the closed space's roster. The node keeps trying.
     RosterNotStored,
+    /// An unread count has only the messages that are dated after its mark. One that was written offline may be
+    /// missing, and one that was read may be counted.
+    CountedByDate,
+    /// An unread count has stopped short of its limit, because too many other entries lie between the messages.
+    CountGivenUp,
 }
 
 impl Message {
@@ -80,6 +88,7 @@ impl Message {
         };
         Self {
             member: None,
+            is_own: false,
             mark: Mark::of(&entry),
             removed: (!has_content).then_some(removal),
             is_future: false,
@@ -110,6 +119,15 @@ impl Message {
     /// The node that wrote it.
     pub fn author(&self) -> NodeId {
         self.entry.signer()
+    }
+
+    /// What its writer has set for a key, such as an edit, on any of that member's devices.
+    pub fn value(&self, key: &str) -> Option<&Value> {
+        let is_writers = |value: &Value| {
+            value.author == self.author() || value.member.is_some() && value.member == self.member
+        };
+        let mut values = self.values.list.iter();
+        values.find(|value| value.key == key && is_writers(value))
     }
 
     /// Its first item, if that is here and is UTF-8.

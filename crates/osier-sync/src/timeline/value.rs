@@ -39,6 +39,8 @@ pub struct Values {
     pub withheld: u64,
     /// Where the next older page begins, if there is one.
     pub older: Option<Mark>,
+    /// The keys and marks of the values that a member has overwritten or cleared on another device.
+    pub(super) replaced: Vec<(String, Mark)>,
 }
 
 #[deny(missing_docs)]
@@ -51,10 +53,20 @@ impl Value {
 
 #[deny(missing_docs)]
 impl Values {
-    /// An author's value for a key, if it is listed.
+    /// The value that one node has set for a key, if it is listed. A member may have several devices, so look for an
+    /// edit with [`Message::value`](crate::Message::value).
     pub fn get(&self, author: NodeId, key: &str) -> Option<&Value> {
         let mut values = self.list.iter();
         values.find(|value| value.author == author && value.key == key)
+    }
+
+    /// The values that nodes other than `me` have set for a key, also those that no longer count.
+    #[doc(hidden)]
+    pub fn set_by_others(&self, me: NodeId, key: &str) -> Vec<Mark> {
+        let listed = self.list.iter().map(|value| (&value.key, value.mark));
+        let all = listed.chain(self.replaced.iter().map(|(key, mark)| (key, *mark)));
+        let found = all.filter(|(its_key, mark)| *its_key == key && mark.author() != me);
+        found.map(|(_, mark)| mark).collect()
     }
 
     /// Whether some are left out for lack of room, or are on another page.

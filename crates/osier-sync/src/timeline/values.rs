@@ -8,7 +8,7 @@ use std::{
 
 use osier_core::{Entry, Label, NodeId, Retraction, Seq, SubjectId};
 use osier_policy::Archived;
-use osier_session::{Labelled, Lookup, Lsn, Mark, Subjects, ValueSet, View, ViewError};
+use osier_session::{Labelled, Lookup, Lsn, Mark, Members, Subjects, ValueSet, View, ViewError};
 
 use super::{
     RevokedWriters,
@@ -83,7 +83,7 @@ impl StoredValues {
             }
             let stored = match earlier.remove(&lookup.subject) {
                 Some((known, stored)) if known == local => stored,
-                _ => local.read(sources.view)?,
+                _ => local.read(sources.view, sources.authors)?,
             };
             let set = combine(lookup, &stored, sources)?;
             composed.push(show(&set, sources));
@@ -121,20 +121,23 @@ fn combine(
     let mut answers: Vec<&ValueSet> = fetched
         .filter_map(|subjects| subjects.sets.get(&lookup.subject).map(AsRef::as_ref))
         .collect();
+    let mut candidates: Vec<&Labelled> =
+        answers.iter().flat_map(|set| set.slots.values()).collect();
     if !sources.is_subscribed {
+        candidates.extend(stored_beside(&answers, stored));
         answers.push(stored);
     }
     let mut all = lookup.nothing();
-    for value in answers.iter().flat_map(|set| set.slots.values()) {
+    for value in candidates {
         if !sources.revoked.excludes(value.entry()) {
             all.merge(value.clone());
         }
     }
     // What one answer leaves out, another may list. So their counts cannot be added.
     let partial = answers.iter().filter(|set| set.omitted > 0);
-    let count_max = partial.map(|set| set.count()).max().unwrap_or(0);
+    let count_max = partial.clone().map(|set| set.count()).max().unwrap_or(0);
     let omitted = count_max.saturating_sub(all.count());
-    let older = answers.iter().filter_map(|set| set.older).max();
+    let older = partial.filter_map(|set| set.older).max();
     for value in stored.slots.values() {
         let mark = Mark::of(value.entry());
         let is_on_page = older < Some(mark) && lookup.upto.is_none_or(|upto| mark <= upto);
@@ -142,7 +145,7 @@ fn combine(
         // ends "pending" (`CLO-10`).
         let may_be_counted = omitted > 0
             && !all.slots.contains_key(&value.slot())
-            && !lookup.favours(sources.own.me);
+            && !lookup.favours(sources.own.me, sources.authors);
         if (sources.own.is_pending(value.entry()) && !may_be_counted)
             || (sources.own.is_awaited(value.entry()) && is_on_page)
         {
@@ -158,53 +161,66 @@ fn combine(
         by_mark.insert(Mark::of(value.entry()), value);
     }
     let rows = by_mark.values().map(Labelled::row).collect();
-    let mut chosen = lookup.choose(rows, &mut |row| Ok(by_mark[&row.mark].clone()))?;
+    let mut chosen = lookup.choose(rows, sources.authors, &mut |row| {
+        Ok(by_mark[&row.mark].clone())
+    })?;
     chosen.omitted = chosen.omitted.saturating_add(omitted);
     chosen.older = chosen.older.max(older);
     Ok(chosen)
 }
 
+/// The stored values that may be shown beside the fetched ones. An answer that has no room for everything may have left
+/// out the entry that clears an older one.
+fn stored_beside<'a>(answers: &[&ValueSet], stored: &'a ValueSet) -> Vec<&'a Labelled> {
+    let partial = answers.iter().filter(|set| !set.is_whole());
+    let listed = partial.flat_map(|set| set.slots.values());
+    let newest = listed.map(|value| Mark::of(value.entry())).max();
+    let mut values: Vec<&Labelled> = stored.slots.values().collect();
+    values.retain(|value| {
+        Some(Mark::of(value.entry())) > newest
+            || answers
+                .iter()
+                .any(|set| set.slots.contains_key(&value.slot()))
+    });
+    values
+}
+
+/// Of the entries in which a member has set or cleared a key, the latest counts (`CLO-9`).
 fn show(set: &ValueSet, sources: &Sources<'_>) -> Values {
-    let mut standing: Vec<&Labelled> = set.slots.values().collect();
-    standing.retain(|value| value.is_standing());
-    // An honest author has one slot for a key. Of any other's, the latest entry counts.
-    standing.sort_unstable_by_key(|value| value.version());
-    let mut by_key = BTreeMap::new();
+    let mut newest_first: Vec<&Labelled> = set.slots.values().collect();
+    newest_first.sort_unstable_by_key(|value| Reverse(Mark::of(value.entry())));
+    let mut decided = BTreeSet::new();
+    let mut list = Vec::new();
+    let mut replaced = Vec::new();
     let mut withheld = 0;
-    for value in standing {
-        let Some(content) = value
-            .content()
-            .filter(|_| !sources.authors.disputes(value.entry()))
-        else {
-            withheld += 1;
+    for value in newest_first {
+        let entry = value.entry();
+        let Some(content) = value.content().filter(|_| !sources.authors.disputes(entry)) else {
+            withheld += u64::from(value.is_standing());
             continue;
         };
-        let entry = value.entry();
-        let shown = Value {
-            author: entry.signer(),
-            member: sources.authors.member_of(entry.signer()),
-            key: content.key.clone(),
-            bytes: content.bytes,
-            mark: Mark::of(entry),
-            is_pending: sources.own.is_pending(entry),
-            is_undelivered: sources.own.is_undelivered(entry),
-        };
-        by_key.insert((entry.signer(), content.key), shown);
+        let is_latest =
+            decided.insert((sources.authors.member(entry.signer()), content.key.clone()));
+        match (value.is_standing(), is_latest) {
+            (false, _) => {}
+            (true, false) => replaced.push((content.key, Mark::of(entry))),
+            (true, true) => list.push(Value {
+                author: entry.signer(),
+                member: sources.authors.member_of(entry.signer()),
+                key: content.key,
+                bytes: content.bytes,
+                mark: Mark::of(entry),
+                is_pending: sources.own.is_pending(entry),
+                is_undelivered: sources.own.is_undelivered(entry),
+            }),
+        }
     }
-    let mut list: Vec<Value> = by_key.into_values().collect();
-    // Of two devices that have set a key for one member, the later counts (`CLO-9`).
-    list.sort_unstable_by_key(|value| Reverse(value.mark));
-    let mut seen = BTreeSet::new();
-    list.retain(|value| {
-        value
-            .member
-            .is_none_or(|member| seen.insert((member, value.key.clone())))
-    });
     list.reverse();
     Values {
         count: set.omitted.saturating_add(list.len() as u64 + withheld),
         list: list.into(),
         withheld,
         older: set.older.filter(|_| set.omitted > 0),
+        replaced,
     }
 }

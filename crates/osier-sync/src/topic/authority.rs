@@ -331,7 +331,7 @@ impl Authority {
             Request::Offer { .. } | Request::Roster(_) => true,
             Request::Sync(_)
             | Request::Slice(_)
-            | Request::Excerpt(_)
+            | Request::Excerpt(..)
             | Request::Runs(_)
             | Request::Subscription(..)
             | Request::Refresh(_)

@@ -5,7 +5,10 @@
 
 use osier_core::{Completeness, Currency, NodeId, Timestamp, TopicId};
 use osier_policy::Heard;
-use osier_session::{Evidence, Hello, Query, WIRE_VERSION_1, WIRE_VERSION_2};
+use osier_session::{
+    Evidence, Hello, Members, Query, RequestKind, ValueQuery, WIRE_VERSION_1, WIRE_VERSION_2,
+    limit::QUERY_MEMBERS_MAX,
+};
 
 use crate::timeline::Scope;
 
@@ -16,6 +19,8 @@ pub(super) enum Release {
     V0_1,
     /// It has excerpts of messages too.
     V0_2,
+    /// It looks up values too, but only by device.
+    V0_3,
     Current,
 }
 
@@ -60,10 +65,12 @@ impl Releases {
 impl Release {
     pub(super) const LAST_WITHOUT_SUBSCRIPTIONS: Self = Self::V0_2;
 
-    pub(super) const fn last_without(query: &Query) -> Self {
-        match query {
-            Query::Messages(_) => Self::V0_1,
-            _ => Self::V0_2,
+    /// For the kinds of request that timelines make.
+    pub(super) const fn last_without(kind: RequestKind) -> Self {
+        match kind {
+            RequestKind::Excerpt => Self::V0_1,
+            RequestKind::Query => Self::V0_2,
+            _ => Self::V0_3,
         }
     }
 
@@ -78,22 +85,42 @@ impl Release {
     }
 
     /// The part of a query that it understands. Messages without their values are shown without a proof (`VAL-11`).
-    pub(super) fn narrow(self, query: Query) -> Option<Query> {
+    pub(super) fn narrow(
+        self,
+        mut query: Query,
+        members: &dyn Members,
+    ) -> Option<(Query, RequestKind)> {
+        let kind = query.kind();
         match self {
             Self::V0_1 => None,
-            Self::V0_2 => query.extent().copied().map(Query::Messages),
-            Self::Current => Some(query),
+            Self::V0_2 => Some((Query::Messages(*query.extent()?), RequestKind::Excerpt)),
+            Self::V0_3 if kind == RequestKind::Values => {
+                if let Query::Values { query, .. } = &mut query {
+                    *query = by_device(query, members)?;
+                }
+                Some((query, RequestKind::Query))
+            }
+            Self::V0_3 | Self::Current => Some((query, kind)),
         }
     }
 
     /// Why it cannot send all that a timeline wants.
-    pub(super) const fn inability(self, scope: &Scope) -> Option<&'static str> {
+    pub(super) fn inability(self, scope: &Scope, members: &dyn Members) -> Option<&'static str> {
         match (self, scope) {
-            (Self::Current, _) | (_, Scope::Messages) => None,
+            (Self::V0_3, Scope::Values(query)) if by_device(query, members).is_none() => {
+                Some("its release cannot look up so many devices at once; upgrade it")
+            }
+            (Self::V0_3 | Self::Current, _) | (_, Scope::Messages) => None,
             (_, Scope::Unread(_)) => Some("its release cannot count messages; upgrade it"),
             _ => Some("its release cannot look up values; upgrade it"),
         }
     }
+}
+
+/// `None` if the members have more devices than a query can name.
+fn by_device(query: &ValueQuery, members: &dyn Members) -> Option<ValueQuery> {
+    let query = query.with_all_devices(members);
+    (query.members.as_ref().map_or(0, Vec::len) <= QUERY_MEMBERS_MAX).then_some(query)
 }
 
 /// The markers of the first release do not say whether their signer has the whole history.
@@ -142,7 +169,7 @@ pub(super) fn stand_in_for_provider(
 #[cfg(test)]
 mod tests {
     use osier_core::EntryHash;
-    use osier_session::{Anchor, Extent};
+    use osier_session::{Anchor, Extent, LinkedDevices};
 
     use super::*;
     use crate::fixture::{OWNER, node};
@@ -156,10 +183,22 @@ mod tests {
             newer: 0,
             with_grants: false,
         });
-        releases.note_at_most(provider, Release::last_without(&wanted));
-        let narrowed = releases.of(provider).narrow(wanted).unwrap();
-        assert!(matches!(narrowed, Query::Messages(_)));
-        releases.note_at_most(provider, Release::last_without(&narrowed));
+        for expected in [
+            RequestKind::Values,
+            RequestKind::Query,
+            RequestKind::Excerpt,
+        ] {
+            let narrowed = releases
+                .of(provider)
+                .narrow(wanted.clone(), &LinkedDevices::default());
+            let (query, kind) = narrowed.unwrap();
+            assert_eq!(kind, expected);
+            assert_eq!(
+                matches!(query, Query::Messages(_)),
+                kind == RequestKind::Excerpt
+            );
+            releases.note_at_most(provider, Release::last_without(kind));
+        }
         releases.note_at_most(provider, Release::LAST_WITHOUT_SUBSCRIPTIONS);
         assert_eq!(releases.of(provider), Release::V0_1);
         releases.retain(|_| false);

@@ -82,6 +82,8 @@ impl MessageClock {
             let header = entry.header();
             match (is_dated_in_order(header.kind()), entry.signer() == cx.me) {
                 (false, _) => {}
+                // A value can be dated after one that is far ahead, which says nothing of this clock (`VAL-15`).
+                (true, true) if header.kind() == Kind::VALUE && header.time() >= now => {}
                 (true, true) => self.written = header.time(),
                 (true, false) => self.see(header.time(), now),
             }

@@ -117,6 +117,7 @@ impl Reviews {
                     kind,
                     entries,
                     key: None,
+                    not_before: None,
                 },
                 cx,
             );

@@ -10,13 +10,17 @@ mod subscribe;
 mod values;
 mod verdict;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use osier_core::{Duration, Instant, NodeId, SetSum, StoreId};
-use osier_policy::{Outcome, no_provider_at, verdict};
-use osier_session::{LogPrefix, Lsn, Mark, MarkRange};
+use osier_policy::{Outcome, no_provider_at};
+use osier_session::{LogPrefix, Lsn, Mark, MarkRange, Subjects};
 
 use crate::{
+    authors::Authors,
     context::Context,
     limit::LAGGING_ARCHIVE_WAIT,
     output::Output,
@@ -149,6 +153,21 @@ impl Timeline {
         lacking
     }
 
+    /// A view on the values of some members starts again when their devices change. Its subscriptions have passed over
+    /// those of a device that the roster lacked (`VAL-14`).
+    fn follow_roster(&mut self, authors: &Authors, cx: &mut Context<'_>) {
+        if let (Scope::Values(query), Some(reported)) = (&self.wanted.scope, &self.reported)
+            && reported.authors != *authors
+            && query.with_all_devices(&reported.authors) != query.with_all_devices(authors)
+        {
+            for inquiry in self.inquiries.values_mut() {
+                inquiry.cancel_request(cx);
+                inquiry.expire();
+                inquiry.failure = None;
+            }
+        }
+    }
+
     fn cancel_requests(&mut self, cx: &mut Context<'_>) {
         for inquiry in self.inquiries.values_mut() {
             inquiry.cancel_request(cx);
@@ -176,6 +195,15 @@ impl Timelines {
                 inquiry.repeat_at = now;
             }
         }
+    }
+
+    /// The values that the open timelines have fetched.
+    pub(super) fn subjects(&self) -> impl Iterator<Item = Arc<Subjects>> {
+        let inquiries = self
+            .open
+            .values()
+            .flat_map(|timeline| timeline.inquiries.values());
+        inquiries.filter_map(Inquiry::subjects)
     }
 
     fn screens(&self) -> Screens {
@@ -281,6 +309,8 @@ impl Timelines {
     ) -> TimelineState {
         let clock_lag = clock_lag(base, timeline);
         let earlier_disagreement = timeline.disagreement.take();
+        let authors = base.authority.authors();
+        timeline.follow_roster(&authors, cx);
         // A cache has entries that no archive counts, and may be trimmed at any time.
         let verdict = if let Some(verdict) = base.authority.verdict_of_roster() {
             timeline.cancel_requests(cx);
@@ -335,7 +365,7 @@ impl Timelines {
             clock_lag,
             archived: completion.history.archived(base),
             first_undelivered: base.authority.first_undelivered(),
-            authors: base.authority.authors(),
+            authors,
             revoked: revoked_writers(base, timeline),
             lost_before: completion.history.lost_before(base),
         }
@@ -461,7 +491,7 @@ mod tests {
         else {
             panic!("no request and state")
         };
-        assert!(matches!(open.request, Request::Excerpt(_)) && !is_proven(state));
+        assert!(matches!(open.request, Request::Excerpt(..)) && !is_proven(state));
         assert_eq!(base.screens(), Screens::Live);
         timelines.set(
             &mut base,

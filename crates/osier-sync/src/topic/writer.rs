@@ -8,6 +8,7 @@ use osier_session::{Gossip, Notice, limit::EPHEMERAL_BYTES_MAX};
 use osier_status::{CommandError, NotGranted, NotGrantedBecause, PassedOn, TopicPhase};
 
 use crate::{
+    call::Overwrite,
     context::Context,
     input::CommandId,
     limit,
@@ -105,6 +106,28 @@ pub(super) fn publish(
     } else {
         advance_writes(base, completion, cx);
     }
+}
+
+pub(super) fn set_value(
+    base: &mut Base,
+    completion: &mut Completion,
+    command: CommandId,
+    (items, overwrite): (Vec<Bytes>, &Overwrite),
+    cx: &mut Context<'_>,
+) {
+    let Some(date) = overwrite.earliest_date(&base.authority.authors(), cx.me, cx.wall) else {
+        let cause = "another of your devices has given this key a value with the last possible date, so no later one \
+                     can replace it; retract that value first";
+        return cx.reply(command, Err(CommandError::Invalid(cause.to_owned())));
+    };
+    let write = Write {
+        command,
+        kind: Kind::VALUE,
+        entries: vec![items],
+        key: None,
+        not_before: Some(date),
+    };
+    publish(base, completion, write, cx);
 }
 
 /// Signs and commits the queued writes, unless they are held, this device is frozen, or a local commit is in flight.
@@ -247,6 +270,7 @@ mod tests {
                 kind: Kind::APPLICATION,
                 entries: vec![vec!["hello".into()]],
                 key: None,
+                not_before: None,
             };
             publish(&mut base, &mut completion, write, &mut fixture.cx());
             match &fixture.take_outputs()[..] {
@@ -269,6 +293,7 @@ mod tests {
             kind: Kind::APPLICATION,
             entries: vec![vec!["hello".into()]],
             key: None,
+            not_before: None,
         };
         publish(&mut base, &mut completion, write, &mut fixture.cx());
         assert!(!completion.history.archived(&base).contains(Seq::FIRST));

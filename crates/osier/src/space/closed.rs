@@ -205,16 +205,6 @@ impl Topic {
             .map_or(Authors::Nodes(self.owner()), Authors::Members))
     }
 
-    /// These nodes and, in a closed space, all devices that their members have had.
-    pub(crate) fn devices_of_members(&self, nodes: &[NodeId]) -> Result<Vec<NodeId>> {
-        let authors = self.authors()?;
-        let mut devices = nodes.to_vec();
-        devices.extend(nodes.iter().flat_map(|node| authors.other_devices(*node)));
-        devices.sort_unstable();
-        devices.dedup();
-        Ok(devices)
-    }
-
     /// The addresses in the roster, the sequencer's first.
     pub(crate) fn listed_archives(&self) -> Result<Vec<(NodeId, String)>> {
         let mut listed = Vec::new();

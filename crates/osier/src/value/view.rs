@@ -16,7 +16,7 @@ use crate::{
     topic::Topic,
 };
 
-/// Which values of a subject a [`ValueView`] shows. A bare subject selects its newest 10,000.
+/// Which values of a subject a [`ValueView`] shows. A bare subject selects up to 10,000, which the members share equally.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Selection {
     subject: Subject,
@@ -56,15 +56,14 @@ impl Selection {
 
     /// Only the values of these nodes, of which there may be 256.
     ///
-    /// In a closed space, a device stands for its member, with all the devices that it has when the view is opened.
+    /// In a closed space, a device stands for its member, with all the devices that it has had or gets later.
     #[must_use]
     pub fn members(mut self, members: impl IntoIterator<Item = NodeId>) -> Self {
         self.members = Some(members.into_iter().collect());
         self
     }
 
-    /// Only the newest `limit`, up to 10,000. A cleared or retracted value takes a place too. With 0 they are
-    /// only counted.
+    /// Only the newest `limit`, up to 10,000. With 0 they are only counted.
     #[must_use]
     pub const fn limit(mut self, limit: u32) -> Self {
         self.limit = limit;
@@ -135,24 +134,7 @@ impl Topic {
     /// # Errors
     /// If the selection is beyond its limits, and as for [`Topic::timeline`].
     pub async fn values(&self, selection: impl Into<Selection>) -> Result<ValueView> {
-        let mut selection = selection.into();
-        if let Some(members) = &mut selection.members {
-            *members = self.devices_of_members(members)?;
-        }
-        self.open_view(selection).await
-    }
-
-    pub(super) async fn values_of_devices(
-        &self,
-        subject: Subject,
-        devices: Vec<NodeId>,
-    ) -> Result<ValueView> {
-        self.open_view(Selection::of(subject).members(devices))
-            .await
-    }
-
-    async fn open_view(&self, selection: Selection) -> Result<ValueView> {
-        let query = Arc::new(selection.into_query()?);
+        let query = Arc::new(selection.into().into_query()?);
         let timeline = self.timeline_without_messages(Scope::Values(query)).await?;
         Ok(ValueView(timeline))
     }

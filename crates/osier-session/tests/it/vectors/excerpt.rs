@@ -88,6 +88,14 @@ pub(super) fn queries() -> Vec<Value> {
     ]
 }
 
+/// `VAL-14`.
+pub(super) fn omitted() -> Value {
+    let digests = kind(38)
+        .field("one subject", [1])
+        .field("digest", [0xd1; 16]);
+    vector("Omitted", &digests)
+}
+
 fn mark() -> Fields {
     Fields::default()
         .field("mark: time", varint(1_700_000_000_000))

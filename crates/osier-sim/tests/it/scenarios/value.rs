@@ -92,6 +92,63 @@ fn a_crowd_of_reactions_hides_neither_an_edit_nor_the_readers_own() {
     assert!(texts(&shown.values).contains(&"mine"));
 }
 
+/// `VAL-7`: the flood has more bytes than a page, also after its retraction by the declared sizes.
+#[test]
+fn one_members_values_hide_nobody_elses_even_once_they_are_retracted() {
+    let mut world = three_nodes();
+    let large = "x".repeat(64 * 1024);
+    let mut spammer = author(&world, 1_000);
+    let flood: Vec<_> = (0..130)
+        .map(|n| spammer.set("list", &n.to_string(), Some(&large)))
+        .collect();
+    let mut entries = vec![author(&world, 0).set("list", "name", Some("Ada"))];
+    entries.extend(flood.iter().cloned());
+    world.preload(ARCHIVE, entries);
+    start_all(&mut world);
+    let views = [ARCHIVE, LIGHT].map(|node| world.open_values(node, 0, 10_000));
+    world.run_for(20 * SEC);
+    for view in views {
+        let shown = world.screen(view);
+        assert_eq!((shown.unproven, shown.values.count), (None, 131));
+        assert_eq!(shown.values.list[0].key, "name");
+    }
+    world.deliver(
+        ARCHIVE,
+        flood.iter().map(|value| spammer.retract(value.hash())),
+    );
+    let newest = world.open_values(OTHER, 0, 1);
+    world.run_for(20 * SEC);
+    for view in views.into_iter().chain([newest]) {
+        let shown = world.screen(view);
+        assert_eq!((shown.unproven, texts(&shown.values)), (None, vec!["Ada"]));
+    }
+    no_violation(&world);
+}
+
+/// `VAL-13`: both archives have three values and list the same one, and together they have four.
+#[test]
+fn archives_that_leave_out_different_values_prove_no_count() {
+    let light = NodeSpec::light(100).trusting(OTHER, 1, Role::Archive);
+    let mut world = with_values(vec![NodeSpec::archive(), light, NodeSpec::archive()], None);
+    let [first, second, older, newest] =
+        [0, 1, 2, 3].map(|n| author(&world, n).set("list", "key", Some("text")));
+    world.preload(ARCHIVE, vec![older, newest]);
+    start_all(&mut world);
+    write(&mut world, ARCHIVE, 200);
+    world.run_for(30 * SEC);
+    world.partition(&[ARCHIVE], &[OTHER]);
+    world.deliver(ARCHIVE, [first]);
+    world.deliver(OTHER, [second]);
+    world.run_for(SEC);
+    let view = world.open_values(LIGHT, 0, 1);
+    world.run_for(2 * SEC);
+    assert!(world.screen(view).unproven.is_some());
+    world.reconnect(&[ARCHIVE], &[OTHER]);
+    world.run_for(60 * SEC);
+    let shown = world.screen(view);
+    assert_eq!((shown.unproven, shown.values.count), (None, 4));
+}
+
 #[test]
 fn live_values_cost_no_request() {
     let mut world = three_nodes();

@@ -66,7 +66,8 @@ pub(crate) fn on_question(
                     .history
                     .checkpoints_for(base, client, &completeness, cx);
             // The tips only help a node that stores the whole history.
-            if hello.kind() == Some(RequestKind::Query) && hello.role == Role::Replay {
+            let is_query = matches!(hello.kind(), Some(RequestKind::Query | RequestKind::Values));
+            if is_query && hello.role == Role::Replay {
                 checkpoints.own = completion
                     .history
                     .sign_short_checkpoint(base, &completeness, cx);

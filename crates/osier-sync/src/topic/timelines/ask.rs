@@ -4,10 +4,14 @@ use std::sync::Arc;
 
 use osier_core::{Duration, NodeId, Timestamp};
 use osier_policy::{CutReason, Outcome, Phase};
-use osier_session::{ClientEnd, Excerpt, LogPrefix, Mark, Query, RefuseReason};
+use osier_session::{
+    ClientEnd, Excerpt, Labelled, LogPrefix, Lookup, Mark, Query, RefuseReason, RequestKind,
+    Violation,
+};
 use osier_status::DegradedReason;
 
 use crate::{
+    authors::Authors,
     context::Context,
     input::{SessionEvent, SessionKey},
     limit,
@@ -29,7 +33,7 @@ use crate::{
             inquiry::{ExcerptRequest, Inquiry, Purpose},
             subscribe,
             values::Follower,
-            verdict,
+            verdict::{self, RangeProof},
         },
     },
 };
@@ -109,7 +113,11 @@ impl Timelines {
             let Some((purpose, query)) = next else {
                 continue;
             };
-            let Some(query) = base.releases.of(node).narrow(query) else {
+            let Some((query, kind)) = base
+                .releases
+                .of(node)
+                .narrow(query, &base.authority.authors())
+            else {
                 continue;
             };
             if open >= limit::EXCERPTS_ASKED_PER_TIMELINE_MAX {
@@ -117,8 +125,8 @@ impl Timelines {
             }
             open += 1;
             inquiry.request = Some(ExcerptRequest {
-                unknown_to: Release::last_without(&query),
-                key: self.request_excerpt(base, completion, node, query, cx),
+                unknown_to: Release::last_without(kind),
+                key: self.request_excerpt(base, completion, node, (query, kind), cx),
                 purpose,
                 horizon,
                 floor: floor_time(base),
@@ -182,7 +190,7 @@ impl Timelines {
         base: &mut Base,
         completion: &mut Completion,
         node: NodeId,
-        mut query: Query,
+        (mut query, kind): (Query, RequestKind),
         cx: &mut Context<'_>,
     ) -> SessionKey {
         self.postpone_session(base, completion, node, cx);
@@ -196,7 +204,7 @@ impl Timelines {
         }
         base.open(
             node,
-            Request::Excerpt(Box::new(query)),
+            Request::Excerpt(Box::new(query), kind),
             Introduction::default(),
             cx,
         )
@@ -333,8 +341,15 @@ impl Timelines {
                 cx,
             );
         };
-        base.clock
-            .note_message_times(&base.authority, excerpt.messages().values(), cx);
+        let authors = base.authority.authors();
+        if let Some(failure) = unasked_author(scope, excerpt, &authors) {
+            return inquiry.fail(failure, None, cx);
+        }
+        let seen = excerpt
+            .messages()
+            .values()
+            .chain(values_in(excerpt).map(Labelled::entry));
+        base.clock.note_message_times(&base.authority, seen, cx);
         if request.purpose == Purpose::Start {
             let start = LogPrefix::from(&checkpoint.checkpoint);
             let upkeep = match scope {
@@ -348,7 +363,7 @@ impl Timelines {
         let follower = Follower {
             scope,
             me: cx.me,
-            authors: &base.authority.authors(),
+            authors: &authors,
             now: cx.now,
         };
         inquiry.answered(request, follower);
@@ -360,6 +375,40 @@ impl Timelines {
             inquiry.repeat_at = paced.min(cx.now.after(limit::EXCERPT_REFRESH_GAP_MAX));
         }
     }
+}
+
+fn values_in(excerpt: &Excerpt) -> impl Iterator<Item = &Labelled> {
+    let sets = excerpt
+        .subjects()
+        .into_iter()
+        .flat_map(|subjects| subjects.sets.values());
+    sets.flat_map(|set| set.slots.values())
+}
+
+/// The failure of an answer with a value that this node's roster ascribes to none of the members asked for.
+fn unasked_author(
+    scope: &Scope,
+    excerpt: &Excerpt,
+    authors: &Authors,
+) -> Option<(Outcome<RangeProof>, DegradedReason)> {
+    let Scope::Values(query) = scope else {
+        return None;
+    };
+    let lookup = Lookup::of_query(query);
+    if values_in(excerpt).all(|value| lookup.admits(value.entry().signer(), authors)) {
+        return None;
+    }
+    Some(if let Authors::Members(_) = authors {
+        // The record of the new device is on its way, so the view goes on loading.
+        let reason = "it knows of a device that this node's roster lacks".to_owned();
+        (Outcome::Unasked, DegradedReason::Cut { reason })
+    } else {
+        let rule = Violation::UnaskedValue.to_string();
+        (
+            Outcome::Cut(CutReason::Fault),
+            DegradedReason::Misbehaved { rule },
+        )
+    })
 }
 
 fn floor_time(base: &Base) -> Timestamp {

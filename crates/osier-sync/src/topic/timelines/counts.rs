@@ -128,13 +128,14 @@ pub(super) fn ask_again(timeline: &mut Timeline, now: Instant) {
 }
 
 fn differing_subjects(one: &RangeEvidence, other: &RangeEvidence) -> Vec<SubjectId> {
+    let has_same_log = one.log_prefix().set == other.log_prefix().set;
     let (Some(one), Some(other)) = (&one.values, &other.values) else {
         return Vec::new();
     };
     let mut differing = Vec::new();
     for (subject, set) in &one.subjects.sets {
         let other_set = other.subjects.sets.get(subject);
-        if other_set.is_some_and(|other_set| !values_agree(set, other_set)) {
+        if other_set.is_some_and(|other_set| !values_agree(set, other_set, has_same_log)) {
             differing.push(*subject);
         }
     }
@@ -142,14 +143,17 @@ fn differing_subjects(one: &RangeEvidence, other: &RangeEvidence) -> Vec<Subject
 }
 
 /// Whether two answers about a subject give one count.
-fn values_agree(one: &ValueSet, other: &ValueSet) -> bool {
-    let is_whole = |set: &ValueSet| set.omitted == 0 && set.older.is_none();
-    match (is_whole(one), is_whole(other)) {
+fn values_agree(one: &ValueSet, other: &ValueSet, has_same_log: bool) -> bool {
+    // Release 0.3.0 leaves out other values than this one, and does not say which.
+    let lacks_digest = |set: &ValueSet| !set.is_whole() && set.omitted_digest.is_none();
+    match (one.is_whole(), other.is_whole()) {
         (true, true) => true,
+        _ if has_same_log && (lacks_digest(one) || lacks_digest(other)) => true,
         (true, false) => adds_nothing(one, other),
         (false, true) => adds_nothing(other, one),
         (false, false) => {
-            (one.omitted, one.older) == (other.omitted, other.older)
+            !lacks_digest(one)
+                && one.omitted_digest == other.omitted_digest
                 && adds_nothing(one, other)
                 && adds_nothing(other, one)
         }
@@ -179,13 +183,15 @@ fn unread_agree(
 #[cfg(test)]
 mod tests {
     use osier_core::{Entry, Verified, testing::Chain};
-    use osier_session::Mark;
+    use osier_session::{Digest, Mark};
 
     use super::*;
 
     fn answer(listed: &[&Verified<Entry>], left_out: &[&Verified<Entry>]) -> ValueSet {
+        let hashes: Vec<_> = left_out.iter().map(|entry| entry.hash()).collect();
         let mut set = ValueSet {
             omitted: left_out.len() as u64,
+            omitted_digest: (!hashes.is_empty()).then(|| Digest::of_hashes(&hashes)),
             older: left_out.iter().map(|entry| Mark::of(entry)).max(),
             ..ValueSet::default()
         };
@@ -198,7 +204,11 @@ mod tests {
     /// `VAL-13`.
     #[test]
     fn answers_that_leave_values_out_agree_only_if_neither_can_have_more() {
-        let [a, b, c] = &[1, 2, 3].map(|n| Chain::new(n).set("list", "key", Some("text")));
+        let [a, b, c, d] = &[1, 2, 3, 4].map(|n| {
+            Chain::new(n)
+                .at(10_000 / n)
+                .set("list", "key", Some("text"))
+        });
         let cases = [
             (answer(&[a], &[]), answer(&[b], &[]), true),
             (answer(&[a], &[b]), answer(&[a], &[b]), true),
@@ -208,10 +218,25 @@ mod tests {
             (answer(&[a], &[b]), answer(&[c], &[b]), false),
             (answer(&[a], &[b]), answer(&[a], &[c]), false),
             (answer(&[a], &[b]), answer(&[a], &[b, c]), false),
+            (answer(&[a], &[b, c]), answer(&[a], &[b, d]), false),
         ];
         for (index, (one, other, expected)) in cases.iter().enumerate() {
-            assert_eq!(values_agree(one, other), *expected, "{index}");
-            assert_eq!(values_agree(other, one), *expected, "{index}");
+            assert_eq!(values_agree(one, other, false), *expected, "{index}");
+            assert_eq!(values_agree(other, one, false), *expected, "{index}");
+        }
+    }
+
+    /// `VAL-13`.
+    #[test]
+    fn an_answer_without_a_digest_agrees_with_that_of_the_same_log() {
+        let [a, b] = &[1, 2].map(|n| Chain::new(n).set("list", "key", Some("text")));
+        let earlier = ValueSet {
+            omitted_digest: None,
+            ..answer(&[a], &[b])
+        };
+        for other in [earlier.clone(), answer(&[b], &[a]), answer(&[a, b], &[])] {
+            assert!(values_agree(&earlier, &other, true));
+            assert!(!values_agree(&earlier, &other, false));
         }
     }
 

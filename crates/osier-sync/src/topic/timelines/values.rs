@@ -130,7 +130,7 @@ impl ValueEvidence {
         };
         let lookup = follower.lookup(subject, set);
         let author = value.entry().signer();
-        if !lookup.admits(author) || set.reflects(&value) {
+        if !lookup.admits(author, follower.authors) || set.reflects(&value) {
             return;
         }
         // Only the provider's index says whether absent content was retracted.
@@ -141,7 +141,7 @@ impl ValueEvidence {
             self.doubt(subject, follower.now);
         }
         // An edit must not wait for the reactions to be counted again.
-        if is_whole && (can_follow || lookup.favours(author)) {
+        if is_whole && (can_follow || lookup.favours(author, follower.authors)) {
             self.bytes += value.entry().size();
             self.edit(subject, |set| set.merge(value));
         }
@@ -157,11 +157,12 @@ impl ValueEvidence {
             })
         };
         for (subject, set) in &Arc::clone(&self.subjects).sets {
-            // A record may name a value that is left out.
-            if set.omitted > 0 {
+            let removes_listed = set.slots.values().any(is_removed);
+            // A record may name a value that is left out, or bring back one that a listed value had replaced.
+            if set.omitted > 0 || removes_listed && !set.is_whole() {
                 self.doubt(*subject, follower.now);
             }
-            if set.slots.values().any(is_removed) {
+            if removes_listed {
                 self.edit(*subject, |set| {
                     let removed = set.slots.values_mut().filter(|value| is_removed(value));
                     removed.for_each(Labelled::retract);

@@ -195,11 +195,14 @@ fn answer_of<'a>(
 /// Why a provider that answers cannot send all that the timeline wants (`VAL-11`).
 fn inability(base: &Base, node: NodeId, timeline: &Timeline) -> Option<&'static str> {
     let scope = &timeline.wanted.scope;
-    base.releases.of(node).inability(scope).or_else(|| {
-        let evidence = timeline.inquiries.get(&node)?.evidence.as_ref()?;
-        (!evidence.covers(scope))
-            .then_some("it is still searching its bucket for values, after an upgrade")
-    })
+    let release = base.releases.of(node);
+    release
+        .inability(scope, &base.authority.authors())
+        .or_else(|| {
+            let evidence = timeline.inquiries.get(&node)?.evidence.as_ref()?;
+            (!evidence.covers(scope))
+                .then_some("it is still searching its bucket for values, after an upgrade")
+        })
 }
 
 fn outcome_without_answer(base: &Base, node: NodeId, timeline: &Timeline) -> Outcome<RangeProof> {
