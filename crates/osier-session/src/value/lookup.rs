@@ -4,7 +4,7 @@
 
 use std::{
     cmp::Reverse,
-    collections::{BTreeMap, BTreeSet, btree_map},
+    collections::{BTreeMap, BTreeSet},
 };
 
 use osier_core::{EntryHash, Item, MemberId, NodeId, SetSum, SubjectId, ValueContent, WireEntry};
@@ -51,17 +51,20 @@ pub struct Lookup {
 
 type Read<'a> = &'a mut dyn FnMut(&ValueRow) -> Result<Labelled, ViewError>;
 
-/// Spares a second read of the entries that are chosen, and keeps no more than an answer could have.
-struct Reader<'a> {
+/// The latest entries of a subject's slots, newest first.
+struct Slots<'a> {
+    rows: &'a [ValueRow],
     read: Read<'a>,
-    kept: BTreeMap<Mark, Labelled>,
-    bytes: usize,
+    /// Spares a second read of the entries that are chosen. It has no more bytes than an answer.
+    kept: Vec<Option<Labelled>>,
+    kept_bytes: usize,
 }
 
 /// The candidates that share one quota.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Group {
-    favoured: Option<MemberId>,
+    /// The place of their member among the favoured.
+    favoured: Option<usize>,
     /// The other entries are cleared, retracted or replaced. They outdate what another archive may send.
     is_current: bool,
 }
@@ -191,28 +194,33 @@ impl Lookup {
     ) -> Result<ValueSet, ViewError> {
         rows.sort_unstable_by_key(|row| Reverse(row.mark));
         let mut candidates = Vec::new();
-        for row in rows {
+        for (rank, row) in rows.iter().enumerate() {
             let member = members.member(row.mark.author());
-            candidates.push(Candidate { row, member });
+            candidates.push(Candidate { rank, member });
         }
-        let mut reader = Reader::new(read);
-        let successors = successors_on_other_devices(&candidates, &mut reader)?;
-        let is_current = |row: &ValueRow| row.is_standing && !successors.contains_key(&row.mark);
-        let chosen = self.fit(&candidates, members, &is_current, &mut reader)?;
+        let mut slots = Slots::new(&rows, read);
+        let successors = successors_on_other_devices(&candidates, &mut slots)?;
+        let is_current = |rank: usize| rows[rank].is_standing && !successors.contains_key(&rank);
+        let fits = self.fit(&candidates, members, &is_current, &mut slots)?;
 
         let mut set = self.nothing();
         let mut omitted = SetSum::EMPTY;
         let mut outdated = None;
-        for Candidate { row, .. } in &candidates {
+        for (rank, row) in rows.iter().enumerate() {
             // Without its successor, a replaced value would seem to be current.
-            let successor = successors.get(&row.mark);
-            if chosen.contains(&row.mark) && successor.is_none_or(|mark| chosen.contains(mark)) {
-                set.merge(reader.read(row)?);
-            } else if is_current(row) {
+            if fits[rank]
+                && successors
+                    .get(&rank)
+                    .is_none_or(|successor| fits[*successor])
+            {
+                set.merge(slots.read(rank)?);
+            } else if is_current(rank) {
                 omitted.insert(&row.mark.hash());
-                set.older = set.older.or(self.is_on_page(row).then_some(row.mark));
-            } else {
-                outdated.get_or_insert(row.mark.min(self.upto.unwrap_or(row.mark)));
+                if set.older.is_none() && self.is_on_page(row) {
+                    set.older = Some(row.mark);
+                }
+            } else if outdated.is_none() {
+                outdated = Some(self.upto.map_or(row.mark, |upto| upto.min(row.mark)));
             }
         }
         set.omitted = omitted.count();
@@ -223,27 +231,32 @@ impl Lookup {
         Ok(set)
     }
 
+    /// Whether each candidate has room.
     fn fit(
         &self,
         candidates: &[Candidate],
         members: &dyn Members,
-        is_current: &dyn Fn(&ValueRow) -> bool,
-        reader: &mut Reader<'_>,
-    ) -> Result<BTreeSet<Mark>, ViewError> {
+        is_current: &dyn Fn(usize) -> bool,
+        slots: &mut Slots<'_>,
+    ) -> Result<Vec<bool>, ViewError> {
         let favoured: Vec<MemberId> = self
             .favoured
             .iter()
             .map(|node| members.member(*node))
             .collect();
         let mut groups: BTreeMap<Group, Vec<Candidate>> = BTreeMap::new();
-        for candidate in candidates.iter().filter(|one| self.is_on_page(&one.row)) {
-            let group = Group {
-                favoured: Some(candidate.member).filter(|member| favoured.contains(member)),
-                is_current: is_current(&candidate.row),
-            };
-            groups.entry(group).or_default().push(*candidate);
+        for candidate in candidates {
+            if self.is_on_page(&slots.rows[candidate.rank]) {
+                let group = Group {
+                    favoured: favoured
+                        .iter()
+                        .position(|member| *member == candidate.member),
+                    is_current: is_current(candidate.rank),
+                };
+                groups.entry(group).or_default().push(*candidate);
+            }
         }
-        let mut chosen = BTreeSet::new();
+        let mut fits = vec![false; candidates.len()];
         for (group, mut candidates) in groups {
             let mut quota = group.favoured.map_or(self.quota, |_| FAVOURED_VALUES);
             if !group.is_current {
@@ -252,11 +265,12 @@ impl Lookup {
             if self.wants_only_the_newest() {
                 candidates.truncate(self.limit());
             }
-            let mut size_of = |row: &ValueRow| Ok(self.size_of(&reader.read(row)?));
-            let fitting = share(&candidates, quota, &mut size_of)?;
-            chosen.extend(fitting.iter().map(|candidate| candidate.row.mark));
+            let mut size_of = |candidate: Candidate| Ok(self.size_of(&slots.read(candidate.rank)?));
+            for chosen in share(&candidates, quota, &mut size_of)? {
+                fits[chosen.rank] = true;
+            }
         }
-        Ok(chosen)
+        Ok(fits)
     }
 
     /// An application that sets a limit pages through a list, and expects no gaps in a page.
@@ -269,54 +283,67 @@ impl Lookup {
     }
 }
 
-impl<'a> Reader<'a> {
-    fn new(read: Read<'a>) -> Self {
+impl<'a> Slots<'a> {
+    fn new(rows: &'a [ValueRow], read: Read<'a>) -> Self {
         Self {
+            rows,
             read,
-            kept: BTreeMap::new(),
-            bytes: 0,
+            kept: Vec::new(),
+            kept_bytes: 0,
         }
     }
 
-    fn read(&mut self, row: &ValueRow) -> Result<Labelled, ViewError> {
-        if let Some(kept) = self.kept.get(&row.mark) {
+    fn read(&mut self, rank: usize) -> Result<Labelled, ViewError> {
+        if let Some(Some(kept)) = self.kept.get(rank) {
             return Ok(kept.clone());
         }
-        let value = (self.read)(row)?;
-        if self.bytes < SUBJECT_VALUES.bytes {
-            self.bytes += value.size();
-            self.kept.insert(row.mark, value.clone());
+        let value = (self.read)(&self.rows[rank])?;
+        if self.kept_bytes < SUBJECT_VALUES.bytes {
+            self.kept_bytes += value.size();
+            self.kept.resize(self.kept.len().max(rank + 1), None);
+            self.kept[rank] = Some(value.clone());
         }
         Ok(value)
     }
 }
 
-/// For each entry whose key its member has set or cleared later in another slot, the latest such entry (`CLO-9`).
-/// Slots differ between devices, so this reads the keys, but only of the members that have written on several.
+/// For each entry whose key its member has set or cleared later in another slot, the rank of the latest such entry
+/// (`CLO-9`). Slots differ between devices, so this reads the keys, but only of the members that have written on several.
 fn successors_on_other_devices(
-    newest_first: &[Candidate],
-    reader: &mut Reader<'_>,
-) -> Result<BTreeMap<Mark, Mark>, ViewError> {
-    let mut devices = BTreeMap::new();
-    let mut with_several = BTreeSet::new();
-    for Candidate { row, member } in newest_first {
-        if *devices.entry(*member).or_insert(row.mark.author()) != row.mark.author() {
-            with_several.insert(*member);
-        }
-    }
+    candidates: &[Candidate],
+    slots: &mut Slots<'_>,
+) -> Result<BTreeMap<usize, usize>, ViewError> {
+    let with_several = members_with_several_devices(candidates, slots.rows);
     let mut latest = BTreeMap::new();
     let mut successors = BTreeMap::new();
-    for Candidate { row, member } in newest_first {
+    for Candidate { rank, member } in candidates {
         if with_several.contains(member)
-            && let Some(content) = reader.read(row)?.content()
+            && let Some(content) = slots.read(*rank)?.content()
         {
-            match latest.entry((*member, content.key)) {
-                btree_map::Entry::Vacant(place) => _ = place.insert(row.mark),
-                btree_map::Entry::Occupied(later) => _ = successors.insert(row.mark, *later.get()),
+            let successor = *latest.entry((*member, content.key)).or_insert(*rank);
+            if successor != *rank {
+                successors.insert(*rank, successor);
             }
         }
     }
     Ok(successors)
+}
+
+fn members_with_several_devices(candidates: &[Candidate], rows: &[ValueRow]) -> BTreeSet<MemberId> {
+    let written = || {
+        let authors = rows.iter().map(|row| row.mark.author());
+        candidates
+            .iter()
+            .map(|candidate| candidate.member)
+            .zip(authors)
+    };
+    // Most entries are from a first device, which has its member's id. A map of those would be most of the work.
+    let linked: BTreeMap<MemberId, NodeId> = written()
+        .filter(|(member, device)| member.as_bytes() != device.as_bytes())
+        .collect();
+    let others =
+        written().filter(|(member, device)| linked.get(member).is_some_and(|one| one != device));
+    others.map(|(member, _)| member).collect()
 }
 
 /// The values that a store holds without their label (`VAL-6`).
