@@ -118,7 +118,7 @@ test("a topic whose owner is away is not called empty", async (t) => {
   await openTopic(page, "news");
   const { status } = await member.api("GET", "/v1/topics/news/messages");
   assert.equal(status.proven, false);
-  await note.getByText(status.text.slice(0, 20)).waitFor();
+  await note.getByText(status.details.slice(0, 20)).waitFor();
   assert.doesNotMatch(await note.textContent(), /No messages yet/);
 });
 

@@ -35,6 +35,7 @@ mod topic;
 mod trust;
 mod unread;
 mod value;
+mod view_code;
 mod wording;
 
 use std::fmt::Display;

@@ -208,6 +208,9 @@ pub enum SpaceMessage {
         /// The topic's name.
         name: String,
         phase: EntryPhase,
+        /// Whether this node or another device of its member has written it.
+        #[serde(default)]
+        own: bool,
         entry: Entry,
         /// The resume point, for `from`.
         #[serde(default)]

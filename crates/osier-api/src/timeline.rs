@@ -4,7 +4,11 @@ use osier::internal::RelayUse;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::{Away, Entry, Hex, Item, Topic, Value, ValueTotals, wording::timeline as wording};
+use crate::{
+    Away, Entry, Hex, Item, Topic, Value, ValueTotals,
+    view_code::ViewCode,
+    wording::{end_user, timeline as wording},
+};
 
 /// An entry of kind 0 or 1.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
@@ -15,6 +19,9 @@ pub struct TimelineMessage {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub member: Option<Hex>,
+    /// Whether this node or another device of its member has written it.
+    #[serde(default)]
+    pub own: bool,
     /// The sequence number in the author's chain, from 1.
     pub seq: u64,
     /// The author's clock, in milliseconds since 1970.
@@ -37,7 +44,7 @@ pub struct TimelineMessage {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub undelivered: Option<bool>,
-    /// If values were asked for: the newest 200 of its author, as many of this node, and 50 of all others.
+    /// If values were asked for: the newest 200 of its member, as many of this node's, and 50 that all others share.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub values: Option<Vec<Value>>,
@@ -63,6 +70,7 @@ impl TimelineMessage {
             hash: shown.hash,
             author: shown.author,
             member: shown.member,
+            own: message.is_own,
             seq: shown.seq,
             time_ms: shown.time_ms,
             kind: shown.kind,
@@ -85,6 +93,9 @@ impl TimelineMessage {
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct TimelineStatus {
+    /// The state, for programs, such as `proven`, `loading` or `unreachable`. Treat an unknown one like `unconfirmed`.
+    #[serde(default)]
+    pub code: String,
     /// Whether no message is missing between the first and the last.
     pub proven: bool,
     /// Whether the node is still asking. If neither is true it has failed, and keeps trying.
@@ -115,19 +126,24 @@ pub struct TimelineStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub lost_before: Option<u64>,
-    /// One line to show. Its wording may change.
+    /// One line for an app's users. Its wording may change.
     pub text: String,
+    /// The same for an operator, with node ids and causes.
+    #[serde(default)]
+    pub details: String,
 }
 
 impl TimelineStatus {
     /// `topic` explains why the topic is not complete.
     pub fn new(status: &osier::TimelineStatus, topic: Option<&Topic>, relays: &RelayUse) -> Self {
         let reason = |unproven| wording::reason(unproven, wording::MESSAGES);
+        let code = ViewCode::of(status.unproven.as_ref());
         Self {
+            code: code.as_str().to_owned(),
             proven: status.is_proven(),
             loading: status.is_loading(),
             reason: status.unproven.as_ref().map(reason),
-            reason_code: wording::reason_code(status.unproven.as_ref()),
+            reason_code: code.as_reason_code(),
             has_older: status.has_older,
             has_newer: status.has_newer,
             complete: status.is_topic_complete,
@@ -135,7 +151,8 @@ impl TimelineStatus {
             away: status.away.iter().map(Away::new).collect(),
             withheld_labels: status.withheld_labels,
             lost_before: status.lost_before.map(osier::Timestamp::as_millis),
-            text: wording::text(status, relays),
+            text: end_user::timeline_text(status),
+            details: wording::details(status, relays),
         }
     }
 }

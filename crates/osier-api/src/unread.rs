@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::{Hex, hex, wording::timeline as wording};
+use crate::{Away, Hex, hex, view_code::ViewCode, wording::timeline as wording};
 
 /// The messages of others that have arrived in a topic since a read mark, without the retracted ones.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
@@ -18,7 +18,10 @@ pub struct Unread {
     pub has_more: bool,
     /// Whether it has only the messages that are dated after the mark, and so lacks back-dated ones.
     pub by_date: bool,
-    /// Whether a complete archive has counted them, or this node has the whole topic.
+    /// The state, for programs, such as `proven`, `loading` or `unreachable`. Treat an unknown one like `unconfirmed`.
+    #[serde(default)]
+    pub code: String,
+    /// Whether the count is exact, or has reached its limit.
     pub proven: bool,
     /// Why the count is not proven.
     #[schema(required = true)]
@@ -27,12 +30,17 @@ pub struct Unread {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub reason_code: Option<String>,
+    /// The archives that are out of reach. A proof leaves out what they took after their `since`.
+    #[serde(default)]
+    pub away: Vec<Away>,
 }
 
 impl Unread {
     pub fn new(topic: &osier::Topic, unread: &osier::Unread) -> Self {
         let reason = |unproven| wording::reason(unproven, wording::MESSAGES);
+        let code = ViewCode::of(unread.unproven.as_ref());
         Self {
+            code: code.as_str().to_owned(),
             topic: hex(topic.id()),
             name: topic.name().to_owned(),
             count: unread.count,
@@ -40,7 +48,8 @@ impl Unread {
             by_date: unread.is_by_date,
             proven: unread.unproven.is_none(),
             reason: unread.unproven.as_ref().map(reason),
-            reason_code: wording::reason_code(unread.unproven.as_ref()),
+            reason_code: code.as_reason_code(),
+            away: unread.away.iter().map(Away::new).collect(),
         }
     }
 }

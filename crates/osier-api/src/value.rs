@@ -4,7 +4,11 @@ use osier::internal::RelayUse;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::{Away, Draft, Hex, Item, hex, wording::timeline as wording};
+use crate::{
+    Away, Draft, Hex, Item, hex,
+    view_code::ViewCode,
+    wording::{end_user, timeline as wording},
+};
 
 /// What one node has set for a subject and a key.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
@@ -74,6 +78,9 @@ impl ValueTotals {
 
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct ValueStatus {
+    /// The state, for programs, such as `proven`, `loading` or `unreachable`. Treat an unknown one like `unconfirmed`.
+    #[serde(default)]
+    pub code: String,
     /// Whether the values reflect every write that a trusted archive has. That holds for an empty list too.
     pub proven: bool,
     /// Whether the node is still asking. If neither is true it has failed, and keeps trying.
@@ -89,21 +96,27 @@ pub struct ValueStatus {
     pub away: Vec<Away>,
     /// The topic's values that have come without their label, and so may be about any subject.
     pub withheld_labels: u64,
-    /// One line to show. Its wording may change.
+    /// One line for an app's users. Its wording may change.
     pub text: String,
+    /// The same for an operator, with node ids and causes.
+    #[serde(default)]
+    pub details: String,
 }
 
 impl ValueStatus {
     pub fn new(update: &osier::ValueUpdate, relays: &RelayUse) -> Self {
         let reason = |unproven| wording::reason(unproven, wording::VALUES);
+        let code = ViewCode::of(update.unproven.as_ref());
         Self {
+            code: code.as_str().to_owned(),
             proven: update.is_proven(),
             loading: update.is_loading(),
             reason: update.unproven.as_ref().map(reason),
-            reason_code: wording::reason_code(update.unproven.as_ref()),
+            reason_code: code.as_reason_code(),
             away: update.away.iter().map(Away::new).collect(),
             withheld_labels: update.withheld_labels,
-            text: wording::values_text(update, relays),
+            text: end_user::values_text(update),
+            details: wording::values_details(update, relays),
         }
     }
 }
@@ -139,9 +152,9 @@ pub enum ValueEvent {
 pub struct ValuesQuery {
     /// A message's hash or mark, or a name such as `profile`.
     pub subject: String,
-    /// Only the values of these nodes: up to 256 ids, separated by commas.
+    /// Only the values of these members: up to 256 ids of members or their devices, separated by commas.
     pub members: Option<String>,
-    /// Only the newest so many, 0 to 10,000. A cleared value takes a place too. Default: 10,000.
+    /// Only the newest so many, 0 to 9,999. By default, the members share 10,000 places.
     pub limit: Option<u32>,
     /// The page that begins at the `older` of the page before.
     pub upto: Option<String>,

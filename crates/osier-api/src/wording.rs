@@ -4,6 +4,7 @@
 //! would be stale on arrival.
 
 pub(crate) mod completion;
+pub(crate) mod end_user;
 pub(crate) mod error;
 mod event;
 pub(crate) mod grant;

@@ -126,6 +126,11 @@ pub(crate) fn one_line(text: &str) -> String {
     text.replace(|c: char| c.is_control() || sets_direction(c), " ")
 }
 
+/// A view's status for an operator. A node of release 0.3.0 has that in its `text`.
+pub(crate) fn details(details: &str, text: &str) -> String {
+    one_line(if details.is_empty() { text } else { details })
+}
+
 pub(crate) fn or_dash(value: Option<impl Display>) -> String {
     value.map_or_else(|| "-".to_owned(), |value| value.to_string())
 }

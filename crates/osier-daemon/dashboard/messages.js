@@ -177,7 +177,7 @@ function draw() {
     },
   );
   const isEmpty = status?.proven && !status.has_older && all.length === 0;
-  const note = status?.text ?? view.problem;
+  const note = status?.details ?? view.problem;
   const none = status?.lost_before ? "No messages are here." : "No messages yet.";
   prose(at("messages-note"), isEmpty ? `${none} ${sentence(note)}` : note);
 }

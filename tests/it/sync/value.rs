@@ -215,6 +215,84 @@ fn a_bucket_keeps_values_and_loses_the_retracted_ones() {
     assert!(!restored.ok(&["log", TOPIC]).contains("secret"));
 }
 
+#[test]
+fn a_status_has_a_code_and_a_text_without_node_ids() {
+    let archive = Node::start();
+    let light = Node::joined(&Program::present(), &archive.new_topic(TOPIC), "light");
+    let id = archive.id();
+    until_proven(&light, "profile", &[]);
+    assert_eq!(get(&light, "messages")["status"]["code"], "proven");
+    archive.stop();
+    for route in ["messages", "values?subject=profile"] {
+        wait_until("the archive is missed", || {
+            get(&light, route)["status"]["code"] == "unreachable"
+        });
+        let status = &get(&light, route)["status"];
+        let names_it = |field: &str| status[field].to_string().contains(&id[..8]);
+        assert!(names_it("details") && !names_it("text"), "{status}");
+    }
+    assert_eq!(get(&light, "unread")["code"], "unreachable");
+}
+
+/// `VAL-12`: the older messages return at new positions of the member's log.
+#[test]
+fn a_change_of_role_makes_no_message_unread() {
+    let archive = Node::start();
+    let ticket = archive.new_topic(TOPIC);
+    for _ in 0..15 {
+        archive.publish_lines(TOPIC, &lines("read", 100));
+    }
+    let member = Node::joined(&Program::present(), &ticket, "peer");
+    member.until_status(TOPIC, is_complete);
+    let mark = get(&member, "messages")["read_mark"]
+        .as_str()
+        .unwrap()
+        .to_owned();
+    let unread = || get(&member, &format!("unread?since={mark}"));
+    assert_eq!(
+        (&unread()["count"], &unread()["code"]),
+        (&0.into(), &"proven".into())
+    );
+    member.ok(&["topic", "join", &ticket, "--role", "light"]);
+    member.until_status(TOPIC, |status| status["entries"].as_u64() < Some(1_500));
+    member.join_as(&ticket, "peer");
+    member.until_status(TOPIC, |status| {
+        is_complete(status) && status["entries"] == 1_500
+    });
+    assert_eq!(unread()["count"], 0);
+}
+
+/// `VAL-14`. The page leaves values out, and has retracted ones.
+#[test]
+#[ignore = "needs a release"]
+fn a_light_node_gets_values_from_an_archive_of_another_release() {
+    let large = "x".repeat(60_000);
+    for release in Release::programs(Release::V0_3..) {
+        for (of_archive, of_member) in [
+            (&release, &Program::present()),
+            (&Program::present(), &release),
+        ] {
+            let archive = Node::start_of(of_archive, Folder::new());
+            let ticket = archive.new_topic(TOPIC);
+            for n in 0..20 {
+                set(&archive, "profile", &n.to_string(), &large);
+            }
+            archive.ok(&["retract", TOPIC, "--author", &archive.id()]);
+            for key in ["name", "mood"] {
+                set(&archive, "profile", key, key);
+            }
+            archive.publish_lines(TOPIC, &lines("later", 1_500));
+            let light = Node::joined(of_member, &ticket, "light");
+            until_proven(
+                &light,
+                &format!("profile&members={}", archive.id()),
+                &["name", "mood"],
+            );
+            until_proven(&light, "profile&limit=1", &["mood"]);
+        }
+    }
+}
+
 /// `VAL-4`, `VAL-11`.
 #[test]
 #[ignore = "needs older releases"]
@@ -239,7 +317,7 @@ fn a_released_archive_carries_values_and_proves_them_once_it_is_upgraded() {
             let status = &get(&replay, route)["status"];
             assert_eq!(status["proven"], false, "{status}");
             assert!(
-                status["text"].to_string().contains("upgrade it"),
+                status["details"].to_string().contains("upgrade it"),
                 "{status}"
             );
         }

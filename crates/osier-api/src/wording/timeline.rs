@@ -1,4 +1,4 @@
-//! Describes the status of a timeline, or of a view on values.
+//! Describes the status of a timeline, or of a view on values, to an operator.
 
 use osier::{Away, NodeId, TimelineStatus, Unproven, ValueUpdate, internal::RelayUse};
 
@@ -23,7 +23,7 @@ pub(crate) const VALUES: Shown = Shown {
     doubt: "Values may be missing or outdated",
 };
 
-pub(crate) fn text(status: &TimelineStatus, relays: &RelayUse) -> String {
+pub(crate) fn details(status: &TimelineStatus, relays: &RelayUse) -> String {
     let loss = status.lost_before.map(super::roster::loss);
     let proven = if let Some(loss) = &loss {
         loss
@@ -40,7 +40,7 @@ pub(crate) fn text(status: &TimelineStatus, relays: &RelayUse) -> String {
     )
 }
 
-pub(crate) fn values_text(update: &ValueUpdate, relays: &RelayUse) -> String {
+pub(crate) fn values_details(update: &ValueUpdate, relays: &RelayUse) -> String {
     let proven = if update.values.count == 0 {
         "No value is set."
     } else {
@@ -89,7 +89,7 @@ fn describe(
     status_text(state, causes, step)
 }
 
-/// Unlike [`text`], this has the failure of every provider.
+/// Unlike [`details`], this has the failure of every provider.
 pub(crate) fn reason(unproven: &Unproven, Shown { noun, doubt }: Shown) -> String {
     match unproven {
         Unproven::Waiting(nodes) if nodes.is_empty() => {
@@ -120,13 +120,14 @@ pub(crate) fn reason(unproven: &Unproven, Shown { noun, doubt }: Shown) -> Strin
             "{}: this node is searching its bucket for them, once after an upgrade.",
             VALUES.doubt
         ),
+        Unproven::CountedByDate => "The read mark names no place in the log that was counted, so only messages with later \
+            dates were. Take a mark from a proven timeline."
+            .to_owned(),
+        Unproven::CountGivenUp => "The count has stopped short of its limit, because too many other entries follow the read \
+            mark. Take a newer mark."
+            .to_owned(),
         _ => format!("{doubt}."),
     }
-}
-
-/// Only the reason that an app must treat differently has a code: waiting does not end it.
-pub(crate) fn reason_code(unproven: Option<&Unproven>) -> Option<String> {
-    matches!(unproven, Some(Unproven::NoAccess)).then(|| "no_access".to_owned())
 }
 
 /// The topic's status is read a moment after the timeline's, and may be complete by then.

@@ -25,7 +25,7 @@ pub(crate) fn tail(context: &Context, args: &LogArgs) -> Result {
         out.print(message, line(out, message))?;
     }
     if !page.status.proven || !page.status.away.is_empty() || page.status.lost_before.is_some() {
-        out.note(text::one_line(&page.status.text));
+        out.note(text::details(&page.status.details, &page.status.text));
     }
     Ok(())
 }

@@ -56,7 +56,7 @@ fn list(context: &Context, args: &ValueListArgs) -> Result {
     let status = &page.status;
     let is_whole = status.away.is_empty() && status.withheld_labels + page.totals.withheld == 0;
     if !status.proven || !is_whole || page.totals.count == 0 {
-        out.note(text::one_line(&status.text));
+        out.note(text::details(&status.details, &status.text));
     }
     Ok(())
 }

@@ -9,7 +9,7 @@ use axum::{
 use futures_util::stream::unfold;
 use osier::{
     CommandError, JoinOptions, NodeError, Role, RosterError, Space, SpaceLink, SpaceMessageWatch,
-    SpaceUpdate, TicketKind,
+    SpaceUpdate, TicketKind, internal::session::Members,
 };
 use osier_api::{
     AddSpace, AddSpaceTopic, LeaveQuery, Left, SpaceMessage, SpaceStreamQuery, SpaceVersion,
@@ -26,7 +26,7 @@ use crate::{
     extract::{Body, Params, SpaceParam, TopicParam},
     pasted, resolve,
     shared::Shared,
-    visible,
+    visible::{self, Hide},
 };
 
 /// All spaces with their present state.
@@ -401,13 +401,17 @@ async fn next_message(
             _ => {}
         }
     };
-    match visible::show(
-        shared,
-        &message.topic,
-        &message.entry,
-        Some(message.position),
-    ) {
-        Ok(entry) => Some(SpaceMessage::Entry {
+    let shown = message.topic.authors().and_then(|authors| {
+        let own = authors.are_one_member(message.entry.signer(), shared.osier.id());
+        let at = Some(message.position);
+        Ok((
+            own,
+            visible::show_logged(shared, &message.entry, &authors, at, Hide::Deleted)?,
+        ))
+    });
+    match shown {
+        Ok((own, entry)) => Some(SpaceMessage::Entry {
+            own,
             topic: hex(message.topic.id()),
             name: message.topic.name().to_owned(),
             phase: message.phase,
