@@ -124,10 +124,8 @@ class Driver:
     def _replace(self, value: Any) -> Any:
         if isinstance(value, bytes):
             return list(value)
-        if isinstance(value, TopicMessage):
-            return {**vars(value), "text": value.text}
-        if isinstance(value, Value):
-            return {**vars(value), "text": value.text}
+        if isinstance(value, TopicMessage | Value):
+            return {**vars(value), "text": value.text, "person": value.person}
         if isinstance(value, ReplayStatus):
             return {"complete": value.complete, "text": value.text}
         if isinstance(value, Snapshot | ValuesSnapshot):

@@ -86,7 +86,7 @@ def test_a_timeline_reconnects_and_ends_with_its_topic(node: Node) -> None:
             await until_shown(view, ["one"])
             node.kill()
             lost = await anext(snapshot async for snapshot in view if not snapshot.status.proven)
-            assert lost.status.text.startswith("Reconnecting") and shown(lost) == ["one"]
+            assert lost.status.code == "disconnected" and shown(lost) == ["one"]
             node.start()
             await topic.publish("two")
             await until_shown(view, ["one", "two"])

@@ -147,7 +147,7 @@ def test_a_timeline_ends_when_its_topic_is_left(start: Start) -> None:
     topic.leave(delete_history=True)
     with pytest.raises(OsierError, match="no topic"):
         list(view)
-    assert not view.status.proven and "no topic" in view.status.text
+    assert not view.status.proven and "no topic" in str(view.status.reason)
 
 
 def test_a_wrong_window_is_refused_at_once(start: Start) -> None:
@@ -187,6 +187,6 @@ def test_a_paused_node_proves_nothing_long_before_a_call_fails(node: Node) -> No
                 with paused(node):
                     await asyncio.sleep(25)
                     for status in view.status, blocking.status:
-                        assert not status.proven and "paused" in status.text
+                        assert not status.proven and "paused" in str(status.reason)
 
     asyncio.run(main())

@@ -123,7 +123,7 @@ test(
       await untilState(tab, "evicted");
       const status = await tab.evaluate(() => app.timeline.status);
       assert.equal(status.proven, false);
-      assert.match(status.text, /^Not updated any more: the browser has deleted/);
+      assert.match(status.reason, /^Not updated any more: the browser has deleted/);
     }
 
     assert.equal((await leader.evaluate(() => app.outcome(app.open()))).code, "evicted");

@@ -338,7 +338,7 @@ test("a leader that hangs is named as the reason, and then replaced", LIMIT, asy
   assert.match(seen.message, /does not respond/);
   assert.equal(seen.read, "unresponsive");
   assert.equal(seen.status.proven, false);
-  assert.match(seen.status.text, /does not respond/);
+  assert.match(seen.status.reason, /does not respond/);
 
   await untilState(leader, "crashed");
   await other.evaluate(() => {

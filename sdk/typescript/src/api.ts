@@ -30,6 +30,7 @@ export interface RawTimelineMessage {
   hash: string;
   author: string;
   member?: string;
+  own?: boolean;
   seq: number;
   time_ms: number;
   kind: number;
@@ -68,6 +69,8 @@ export interface ValueTotals {
 }
 
 export interface ValueStatus {
+  /** The state, such as `"proven"` or `"unreachable"`. A node of release 0.3.0 sends none. */
+  code?: string;
   /** Whether the values reflect every write that a trusted archive has, also if there are none. */
   proven: boolean;
   /** Whether the node is still asking. If neither this nor `proven`, it has failed and retries. */
@@ -80,8 +83,10 @@ export interface ValueStatus {
   away: Schemas["Away"][];
   /** The topic's values that have come without their label, and so may be about any subject. */
   withheld_labels: number;
-  /** One line to show. */
+  /** One line for the app's users. */
   text: string;
+  /** The same for an operator, with node ids and causes. */
+  details?: string;
 }
 
 export interface ValueUpdate {
@@ -103,7 +108,12 @@ export interface Unread {
   has_more: boolean;
   /** Whether it has only the messages that are dated after the mark, and so lacks back-dated ones. */
   by_date: boolean;
+  /** The state, such as `"proven"` or `"unreachable"`. A node of release 0.3.0 sends none. */
+  code?: string;
+  /** Whether the count is exact, or has reached its limit. */
   proven: boolean;
+  /** The archives that are out of reach. */
+  away?: Schemas["Away"][];
   /** Why the count is not proven. */
   reason: string | null;
   /** `"no_access"` if a closed space keeps the topic from this node. Its roster says why. */
@@ -111,6 +121,8 @@ export interface Unread {
 }
 
 export interface TimelineStatus {
+  /** The state, such as `"proven"` or `"unreachable"`. A node of release 0.3.0 sends none. */
+  code?: string;
   /** Whether the window is proven whole. */
   proven: boolean;
   /** Whether the node is still asking. If neither this nor `proven`, it has failed and retries. */
@@ -133,8 +145,10 @@ export interface TimelineStatus {
    * space's server. `proven` and `complete` then cover only what is left.
    */
   lost_before?: number;
-  /** One line to show. */
+  /** One line for the app's users. */
   text: string;
+  /** The same for an operator, with node ids and causes. */
+  details?: string;
 }
 
 export interface TimelineUpdate {
@@ -186,7 +200,8 @@ interface InTopic extends SpaceCursor {
 
 export type SpaceMessage =
   | ({ type: "state" } & SpaceStatus & SpaceCursor)
-  | ({ type: "entry"; phase: Schemas["When"]; entry: Entry } & InTopic)
+  /** `own` says whether this node or another device of its member has written it. */
+  | ({ type: "entry"; phase: Schemas["When"]; own?: boolean; entry: Entry } & InTopic)
   /** The message with this hash was retracted. */
   | ({ type: "retracted"; hash: string } & InTopic)
   /** Messages or retractions of this topic may have been skipped. */

@@ -21,6 +21,8 @@ export interface TopicMessage extends Payload {
   author: string;
   /** In a closed space: the member whose device `author` is. */
   member?: string;
+  /** Who has written it: its `member`, or else its `author`. Compare this field. */
+  person: string;
   seq: number;
   /** The author's clock, in milliseconds since 1970. */
   time_ms: number;
@@ -34,13 +36,15 @@ export interface TopicMessage extends Payload {
 export interface TimelineMessage extends TopicMessage {
   /** The place in the timeline. Marks sort as plain strings. */
   mark: string;
+  /** Whether this node or another device of its member has written it. */
+  own?: boolean;
   /** Whether it is dated ahead of this node's clock. Such messages sort last. */
   future: boolean;
   /** Whether this node wrote it, and no trusted archive is known to hold it yet. */
   pending: boolean;
   /** Present if it stays `pending`, because this node lost write access before an archive had it. */
   undelivered?: boolean;
-  /** If values were asked for: the newest 200 of its author, as many of this node, and 50 others. */
+  /** If values were asked for: the newest 200 of its person, as many own ones, and 50 others. */
   values?: Value[];
   /** Present with `values`. */
   value_totals?: ValueTotals;
@@ -52,6 +56,8 @@ export interface Value {
   author: string;
   /** In a closed space: the member whose device `author` is. */
   member?: string;
+  /** Who has written it: its `member`, or else its `author`. Compare this field. */
+  person: string;
   key: string;
   /** Null if the content is not UTF-8. */
   text: string | null;
@@ -90,18 +96,24 @@ export function topicMessage(entry: Entry): TopicMessage {
   const { hash, author, member, seq, time_ms, kind, items } = entry;
   const payload = decode(items);
   const removed = payload.bytes ? null : removal(kind, items);
-  const message = { hash, author, seq, time_ms, kind, items, removed, ...payload };
+  const person = personOf(entry);
+  const message = { hash, author, person, seq, time_ms, kind, items, removed, ...payload };
   return member ? { ...message, member } : message;
 }
 
 export function timelineMessage({ values, ...raw }: RawTimelineMessage): TimelineMessage {
-  const message = { ...raw, pending: raw.pending ?? false, ...decode(raw.items) };
+  const pending = raw.pending ?? false;
+  const message = { ...raw, person: personOf(raw), pending, ...decode(raw.items) };
   return values ? { ...message, values: values.map(value) } : message;
 }
 
 export function value({ item, ...raw }: RawValue): Value {
   const { text, bytes } = decode([item]);
-  return { ...raw, text, bytes: bytes ?? new Uint8Array() };
+  return { ...raw, person: personOf(raw), text, bytes: bytes ?? new Uint8Array() };
+}
+
+function personOf({ author, member }: { author: string; member?: string }): string {
+  return member ?? author;
 }
 
 export function encode(content: Content): Item {

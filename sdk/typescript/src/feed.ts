@@ -9,7 +9,28 @@ import type { Transport } from "./transport.js";
 const SILENCE_MS = 20_000;
 
 interface Shown {
-  status: { loading: boolean; text: string };
+  status: { loading: boolean; details?: string };
+}
+
+/** The fields of a status that the SDK sets while it has no stream. */
+export interface Unconnected {
+  code: "loading" | "disconnected" | "ended";
+  proven: false;
+  loading: boolean;
+  reason: string;
+  text: string;
+  details: string;
+}
+
+const TEXTS = {
+  loading: "Loading.",
+  disconnected: "Reconnecting. This may be out of date.",
+  ended: "Not updated any more.",
+};
+
+export function unconnected(code: Unconnected["code"], reason: string): Unconnected {
+  const loading = code === "loading";
+  return { code, proven: false, loading, reason, text: TEXTS[code], details: reason };
 }
 
 /** What a kind of view does with its stream. */
@@ -23,8 +44,8 @@ export interface Source<Update, View> {
   path(view: View): string;
   /** A new connection starts from an empty view, so what has left it meanwhile goes too. */
   apply(view: View, update: Update, isFirst: boolean): View;
-  /** Without the node nothing is proven. `text` says why. */
-  disconnect(view: View, text: string): View;
+  /** Without the node nothing is proven. */
+  disconnect(view: View, state: Unconnected): View;
   /** The view without what only its first listeners should see. */
   keep?(view: View): View;
 }
@@ -155,8 +176,9 @@ export class Feed<Update extends { type: string }, View extends Shown> {
     for (const waiter of this.#waiters.splice(0)) waiter.reject(error);
     this.#onOpened();
     const state = willRetry ? "Reconnecting to the node" : "Not updated any more";
-    const text = `${state}: ${error.message}`;
-    if (text !== this.view.status.text) this.#show(this.#source.disconnect(this.view, text));
+    const status = unconnected(willRetry ? "disconnected" : "ended", `${state}: ${error.message}`);
+    if (status.details === this.view.status.details) return;
+    this.#show(this.#source.disconnect(this.view, status));
   }
 
   #show(view: View): void {

@@ -89,7 +89,7 @@ export class SpaceHandle extends Handle {
     throw new OsierError(error, "only a closed space has members; roster() says more", 404);
   }
 
-  /** The listed topics, by name. `status`, `follow` and `createTopic` bring the list up to date. */
+  /** The listed topics, by name. `status`, both streams and changes bring the list up to date. */
   topics(): TopicHandle[] {
     return [...this.#topics.values()].sort((one, other) => one.name.localeCompare(other.name));
   }
@@ -192,8 +192,18 @@ export class SpaceHandle extends Handle {
   }
 
   /** Yields the whole roster, at first and after each change, and resumes if the node restarts. */
-  followRoster({ signal }: StreamOptions = {}): AsyncGenerator<RosterMessage | Disconnected, void> {
-    return followRoster(this.#transport, this.#path, signal);
+  async *followRoster({
+    signal,
+  }: StreamOptions = {}): AsyncGenerator<RosterMessage | Disconnected, void> {
+    let known: string | undefined;
+    for await (const message of followRoster(this.#transport, this.#path, signal)) {
+      if (message.type === "roster" && JSON.stringify(message.topics) !== known) {
+        known = JSON.stringify(message.topics);
+        // If the node is lost now, the stream says so. The list then lags.
+        await this.status().catch(() => {});
+      }
+      yield message;
+    }
   }
 
   /** As an admin, makes a secret link with which people join as new members. */

@@ -46,7 +46,7 @@ export class Timeline extends Handle {
         live: update.live.map(timelineMessage),
         read_mark: update.read_mark,
       }),
-      disconnect: (view, text) => ({ ...view, status: disconnected(view.status, text) }),
+      disconnect: (view, state) => ({ ...view, status: disconnected(view.status, state) }),
       keep: (view) => ({ ...view, live: [] }),
     });
   }

@@ -2,16 +2,16 @@
 
 import type { ValueStatus, ValueTotals, ValueUpdate } from "./api.js";
 import { type Content, encode, type Value, value } from "./content.js";
-import { Feed } from "./feed.js";
+import { Feed, unconnected } from "./feed.js";
 import { Handle } from "./handle.js";
 import { wellFormed, withoutLineEnd } from "./text.js";
 import { type Transport, topicPath, withQuery } from "./transport.js";
 import type { Change } from "./write.js";
 
 export interface ValuesOptions {
-  /** Only the values of these nodes, up to 256. */
+  /** Only the values of these people, up to 256. A device stands for its member. */
   members?: readonly string[];
-  /** Only the newest so many. A cleared value takes a place too. 10,000 by default and at most. */
+  /** Only the newest so many. By default, the members share 10,000 places. */
   limit?: number;
   /** The page that begins at `totals.older` of the page before. */
   upto?: string;
@@ -34,14 +34,7 @@ const OPENING_TEXT = "Waiting for this node to look up the values.";
 const OPENING: ValuesView = {
   values: [],
   totals: { count: 0, has_more: false, withheld: 0, older: null },
-  status: {
-    proven: false,
-    loading: true,
-    reason: OPENING_TEXT,
-    away: [],
-    withheld_labels: 0,
-    text: OPENING_TEXT,
-  },
+  status: { ...unconnected("loading", OPENING_TEXT), away: [], withheld_labels: 0 },
 };
 
 /** A live view on the values of one subject. It keeps the program running until you close it. */
@@ -63,10 +56,9 @@ export class Values extends Handle {
         totals: update.totals,
         status: update.status,
       }),
-      disconnect: (view, text) => {
+      disconnect: (view, state) => {
         const { reason_code: _outdated, ...last } = view.status;
-        const status = { ...last, proven: false, loading: false, reason: text, text };
-        return { ...view, status };
+        return { ...view, status: { ...last, ...state } };
       },
     });
   }

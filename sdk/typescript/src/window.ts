@@ -2,6 +2,7 @@
 
 import type { TimelineStatus, TimelineUpdate } from "./api.js";
 import { type TimelineMessage, timelineMessage } from "./content.js";
+import { type Unconnected, unconnected } from "./feed.js";
 import type { TimelineOptions } from "./timeline.js";
 
 /** The node's default and limit for the size of a window. */
@@ -15,15 +16,12 @@ const OPENING_TEXT = "Waiting for this node to open the timeline.";
 
 /** The status before the node's first update. */
 export const OPENING: TimelineStatus = {
-  proven: false,
-  loading: true,
-  reason: OPENING_TEXT,
+  ...unconnected("loading", OPENING_TEXT),
   has_older: false,
   has_newer: false,
   complete: false,
   incomplete_reason: OPENING_TEXT,
   away: [],
-  text: OPENING_TEXT,
 };
 
 /** Returns the same array if only the status has changed. */
@@ -39,17 +37,9 @@ export function applyUpdate(
 }
 
 /** Without the node nothing is proven, because messages may arrive or be retracted unseen. */
-export function disconnected(status: TimelineStatus, text: string): TimelineStatus {
+export function disconnected(status: TimelineStatus, state: Unconnected): TimelineStatus {
   const { reason_code: _outdated, ...last } = status;
-  return {
-    ...last,
-    proven: false,
-    loading: false,
-    reason: text,
-    complete: false,
-    incomplete_reason: text,
-    text,
-  };
+  return { ...last, ...state, complete: false, incomplete_reason: state.reason };
 }
 
 /** The window to ask for, so that a reader who has paged keeps their place after a reconnect. */

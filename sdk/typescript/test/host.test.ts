@@ -85,7 +85,7 @@ describe("the SDK in a program", LIMIT, () => {
     try {
       await sleep(25_000);
       assert(!view.status.proven);
-      assert.match(view.status.text, /paused/);
+      assert.match(view.status.reason ?? "", /paused/);
     } finally {
       process.kill(pid, "SIGCONT");
     }

@@ -81,7 +81,8 @@ describe("timelines and messages", LIMIT, () => {
     process.kill(runFile(node.dataDir).pid, "SIGKILL");
     await until("the loss is noticed", () => !view.status.proven);
     assert(!view.status.complete && !view.status.loading);
-    assert.match(view.status.text, /^Reconnecting to the node: ./);
+    assert.equal(view.status.code, "disconnected");
+    assert.match(view.status.reason ?? "", /^Reconnecting to the node: ./);
     assert.deepEqual(shown(view), numbers(16, 30));
     await assert.rejects(view.older(), { name: "OsierError" });
     const again = await start(t, { dataDir: node.dataDir });
@@ -109,7 +110,7 @@ describe("timelines and messages", LIMIT, () => {
     const view = topic.timeline();
     await view.loaded();
     await topic.leave();
-    await until("it has ended", () => view.status.text.startsWith("Not updated any more"));
+    await until("it has ended", () => view.status.code === "ended");
     await assert.rejects(topic.message("0".repeat(64)), { status: 404 });
   });
 

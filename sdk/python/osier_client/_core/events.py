@@ -101,6 +101,7 @@ class SpaceEntry(TypedDict):
     topic: str
     name: str
     phase: When
+    own: NotRequired[bool]
     entry: Entry
     cursor: NotRequired[str]
 

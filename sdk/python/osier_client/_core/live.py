@@ -52,7 +52,7 @@ class LiveState(ABC, Generic[S]):
         """Takes in an event of the node, if it is an update."""
 
     @abstractmethod
-    def _disconnect(self, sentence: str) -> None:
+    def _disconnect(self, state: Mapping[str, Any]) -> None:
         """Without the stream, changes may arrive unseen, so nothing is proven."""
 
     @abstractmethod
@@ -63,7 +63,7 @@ class LiveState(ABC, Generic[S]):
         if self.has_ended:
             return
         if event["type"] == "disconnected":
-            self._disconnect(_sentence(event["text"]))
+            self._disconnect(unconnected("disconnected", event["text"]))
             self._offer()
         else:
             self._update(event)
@@ -74,15 +74,32 @@ class LiveState(ABC, Generic[S]):
             return
         self.has_ended = True
         self.error = error
-        self._disconnect(_sentence(f"the {self.name} has ended: {error}"))
+        self._disconnect(unconnected("ended", f"the {self.name} has ended: {error}"))
         self._offer()
 
     def close(self) -> None:
         """Readers get no snapshot for this, because the app has asked for it."""
         if not self.has_ended:
             self.has_ended = True
-            self._disconnect(_sentence(f"the {self.name} is closed"))
+            self._disconnect(unconnected("ended", f"the {self.name} is closed"))
 
 
-def _sentence(reason: str) -> str:
-    return f"{reason[0].upper()}{reason[1:].rstrip('.')}."
+_TEXTS = {
+    "loading": "Loading.",
+    "disconnected": "Reconnecting. This may be out of date.",
+    "ended": "Not updated any more.",
+}
+
+
+def unconnected(code: str, reason: str) -> dict[str, Any]:
+    """The fields of a status that the SDK sets while it has no stream."""
+    sentence = f"{reason[0].upper()}{reason[1:].rstrip('.')}."
+    return {
+        "code": code,
+        "proven": False,
+        "loading": code == "loading",
+        "reason": sentence,
+        "reason_code": None,
+        "text": _TEXTS[code],
+        "details": sentence,
+    }

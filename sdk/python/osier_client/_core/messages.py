@@ -3,10 +3,10 @@
 import base64
 import builtins
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, field, fields
 from typing import Any, Literal, TypeAlias, TypeVar
 
-from ..schema import Entry, Item
+from ..schema import Away, Entry, Item
 from .error import OsierError
 
 Removal: TypeAlias = Literal["retracted", "deleted", "vanished", "replaced", "expired", "withheld"]
@@ -35,6 +35,11 @@ class TopicMessage:
     """In a closed space: the member whose device `author` is."""
 
     @property
+    def person(self) -> str:
+        """Who has written it: its `member`, or else its `author`. Compare this field."""
+        return self.member or self.author
+
+    @property
     def text(self) -> str | None:
         """The first item that is left, or None if it is not UTF-8 or the message is removed."""
         content = _first_content(self.items)
@@ -61,6 +66,11 @@ class Value:
     member: str | None = None
     """In a closed space: the member whose device `author` is."""
     undelivered: bool = False
+
+    @property
+    def person(self) -> str:
+        """Who has written it: its `member`, or else its `author`. Compare this field."""
+        return self.member or self.author
 
     @property
     def text(self) -> str | None:
@@ -99,6 +109,10 @@ class Unread:
     reason: str | None
     reason_code: str | None = None
     """It is "no_access" if a closed space keeps the topic from this node. Its roster says why."""
+    code: str | None = None
+    """The state, such as "proven" or "unreachable". A node of release 0.3.0 sends none."""
+    away: list[Away] = field(default_factory=list, hash=False)
+    """The archives that are out of reach."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -110,11 +124,13 @@ class TimelineMessage(TopicMessage):
 
     mark: str
     future: bool
+    own: bool = False
+    """This node or another device of its member has written it."""
     pending: bool = False
     undelivered: bool = False
     """It stays `pending`, because this node lost write access before an archive had it."""
     values: tuple[Value, ...] = ()
-    """If asked for: the newest 200 of its author, as many of this node, and 50 of all others."""
+    """If asked for: the newest 200 of its person, as many own ones, and 50 of all others."""
     value_totals: ValueTotals | None = None
 
 
@@ -153,7 +169,7 @@ def contents(entry: Entry) -> list[bytes]:
 
 def parse_fields(record: type[T], data: Mapping[str, Any]) -> T:
     """Makes a dataclass. An earlier node may lack a field with a default, and a later has more."""
-    names = [field.name for field in fields(record)]  # type: ignore[arg-type]
+    names = [known.name for known in fields(record)]  # type: ignore[arg-type]
     return record(**{name: data[name] for name in names if name in data})
 
 
@@ -171,6 +187,7 @@ def parse_timeline_message(data: Mapping[str, Any]) -> TimelineMessage:
         mark=data["mark"],
         future=data["future"],
         # Earlier releases of the node do not send these.
+        own=data.get("own", False),
         pending=data.get("pending", False),
         undelivered=data.get("undelivered", False),
         values=tuple(parse_value(value) for value in data.get("values", ())),

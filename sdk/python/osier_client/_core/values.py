@@ -6,7 +6,7 @@ from typing import Any
 from weakref import WeakSet
 
 from ..schema import Away
-from .live import LiveState, Reader
+from .live import LiveState, Reader, unconnected
 from .messages import Value, ValueTotals, parse_fields, parse_value
 from .steps import path
 
@@ -26,6 +26,10 @@ class ValueStatus:
     withheld_labels: int
     """The topic's values that have come without their label, and so may be about any subject."""
     text: str
+    code: str | None = None
+    """The state, such as "proven" or "unreachable". A node of release 0.3.0 sends none."""
+    details: str | None = None
+    """The same as `text` for an operator, with node ids and causes."""
 
 
 @dataclass(frozen=True)
@@ -87,17 +91,9 @@ class ValuesState(LiveState[ValuesSnapshot]):
         )
         self._offer()
 
-    def _disconnect(self, sentence: str) -> None:
+    def _disconnect(self, state: Mapping[str, Any]) -> None:
         self._is_connected = False
-        status = replace(
-            self.snapshot.status,
-            proven=False,
-            loading=False,
-            reason=sentence,
-            reason_code=None,
-            text=sentence,
-        )
-        self.snapshot = replace(self.snapshot, status=status)
+        self.snapshot = replace(self.snapshot, status=replace(self.snapshot.status, **state))
 
     def _offer(self) -> None:
         for reader in self._readers:
@@ -107,12 +103,5 @@ class ValuesState(LiveState[ValuesSnapshot]):
 _OPENING = ValuesSnapshot(
     (),
     ValueTotals(count=0, has_more=False, withheld=0, older=None),
-    ValueStatus(
-        proven=False,
-        loading=True,
-        reason="The view is opening.",
-        away=[],
-        withheld_labels=0,
-        text="The view is opening.",
-    ),
+    ValueStatus(**unconnected("loading", "the view is opening"), away=[], withheld_labels=0),
 )

@@ -8,7 +8,7 @@ from weakref import WeakSet
 
 from ..schema import Away
 from .error import OsierError
-from .live import LiveState, Reader
+from .live import LiveState, Reader, unconnected
 from .messages import TimelineMessage, parse_fields, parse_timeline_message
 from .steps import Request, Steps, path
 
@@ -47,6 +47,10 @@ class TimelineStatus:
     lost_before: int | None = None
     """Messages from before this time, in milliseconds since 1970, may have been lost with a closed
     space's server. `proven` and `complete` then cover only what is left."""
+    code: str | None = None
+    """The state, such as "proven" or "unreachable". A node of release 0.3.0 sends none."""
+    details: str | None = None
+    """The same as `text` for an operator, with node ids and causes."""
 
 
 @dataclass(frozen=True)
@@ -184,17 +188,10 @@ class Window(LiveState[Snapshot]):
             reader.add_live(live)
         self._offer()
 
-    def _disconnect(self, sentence: str) -> None:
+    def _disconnect(self, state: Mapping[str, Any]) -> None:
         self._id = None
         status = replace(
-            self.snapshot.status,
-            proven=False,
-            loading=False,
-            reason=sentence,
-            reason_code=None,
-            complete=False,
-            incomplete_reason=sentence,
-            text=sentence,
+            self.snapshot.status, **state, complete=False, incomplete_reason=state["reason"]
         )
         self.snapshot = replace(self.snapshot, status=status)
 
@@ -213,13 +210,10 @@ class Window(LiveState[Snapshot]):
 
 
 _OPENING = TimelineStatus(
-    proven=False,
-    loading=True,
-    reason="The timeline is opening.",
+    **unconnected("loading", "the timeline is opening"),
     has_older=False,
     has_newer=False,
     complete=False,
     incomplete_reason="The timeline is opening.",
     away=[],
-    text="The timeline is opening.",
 )

@@ -45,6 +45,34 @@ export const VALUES: Cases = {
     assert.deepEqual(await outcomes(refused), ["invalid_input", "invalid_input"]);
   },
 
+  async "a person is one member on two devices"(t, subject) {
+    const laptop = await subject.owner(t);
+    const space = await laptop.createSpace(newName(), { closed: true });
+    const onLaptop = await space.createTopic("general");
+    await onLaptop.set("profile", "name", "old");
+    const { hash } = await onLaptop.publish("Monday");
+    await laptop.publish(onLaptop.id, ...numbers(1, 1500));
+    const profile = onLaptop.values("profile", { members: [space.me] });
+    await untilShown(profile, ["name=old"]);
+
+    const phone = await client(t, subject);
+    const joined = await phone.joinSpace(await space.deviceLink(), { role: "light" });
+    const onPhone = await joined.topic("general");
+    await onPhone.set("profile", "name", "new");
+    await untilShown(profile, ["name=new"]);
+    await onLaptop.set("profile", "name", null);
+    await untilShown(profile, []);
+    profile.close();
+
+    await onPhone.set(hash, "edit", "Friday");
+    const timeline = await onPhone.timeline({ around: hash, size: 1, values: true });
+    const { messages, status } = await timeline.loaded();
+    const [{ author, person, own, values }] = messages;
+    assert.deepEqual([status.code, person, own], ["proven", space.me, true]);
+    assert.deepEqual([values[0].person, values[0].author === author], [person, false]);
+    await timeline.close();
+  },
+
   async "a light node gets old profiles, edits, threads and unread counts"(t, subject) {
     const owner = await subject.owner(t);
     const space = await owner.createSpace(newName());
