@@ -68,13 +68,12 @@ function onState({ running, text }) {
  */
 function listChannels(space, me) {
   const topics = space.topics();
-  const isSame = topics.length === buttons.size && topics.every(({ id }) => buttons.has(id));
+  const isListed = (/** @type {TopicHandle} */ { id, name }) => buttons.get(id)?.textContent === name;
+  const isSame = topics.length === buttons.size && topics.every(isListed);
   // The list is also empty for a member who has been removed.
   if (topics.length === 0) showStatus("unproven", "There is no channel that you can read.");
   if (isSame) return;
-  // All members must choose the same topic, also after the owner has added one.
-  const general = topics.find(({ id, name }) => name === "general" && !buttons.has(id));
-  if (general) showNames(general, me);
+  if (buttons.size === 0) showNames(space, me).catch(showProblem);
   buttons.clear();
   for (const topic of topics) {
     const button = document.createElement("button");
@@ -93,12 +92,12 @@ function listChannels(space, me) {
  */
 function openChannel(topic, me) {
   for (const [id, button] of buttons) button.ariaCurrent = String(id === topic.id);
+  find("#channel", HTMLElement).textContent = `# ${topic.name}`;
+  input.placeholder = `Message #${topic.name}`;
   if (current?.topic.id === topic.id) return;
   current?.leave.abort();
   current = { topic, leave: new AbortController() };
   sessionStorage.setItem("channel", topic.id);
-  find("#channel", HTMLElement).textContent = `# ${topic.name}`;
-  input.placeholder = `Message #${topic.name}`;
   input.disabled = false;
   // On a phone, this would open the keyboard over the messages.
   if (matchMedia("(hover: hover)").matches) input.focus();

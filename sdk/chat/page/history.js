@@ -2,7 +2,6 @@
 
 import { find, showProblem, showStatus } from "./dom.js";
 import { createRow } from "./message.js";
-import { memberOf } from "./names.js";
 
 /** @import { Timeline, TimelineMessage, TimelineStatus, TopicHandle } from "osier-client" */
 
@@ -70,7 +69,7 @@ export function showHistory(topic, timeline, me, signal) {
     const row = rows.get(message) ?? createRow(topic, message, me);
     rows.set(message, row);
     const isNewDay = !before || dayOf(before) !== dayOf(message);
-    const isSameMember = before !== undefined && memberOf(before) === memberOf(message);
+    const isSameMember = before !== undefined && before.person === message.person;
     const isClose = isSameMember && message.time_ms - before.time_ms < GROUP_MS;
     row.classList.toggle("new-day", isNewDay);
     row.classList.toggle("continued", isClose && !isNewDay);

@@ -1,7 +1,7 @@
 // One message, with its edit and its reactions. Both are values whose subject is the message.
 
 import { find, showProblem } from "./dom.js";
-import { memberOf, showAuthor } from "./names.js";
+import { showAuthor } from "./names.js";
 
 /** @import { TimelineMessage, TopicHandle } from "osier-client" */
 
@@ -19,16 +19,15 @@ const TIME = new Intl.DateTimeFormat(undefined, { timeStyle: "short" });
  * @param {string} me
  */
 export function createRow(topic, message, me) {
-  const { hash, time_ms, removed, pending, undelivered, values = [] } = message;
-  const member = memberOf(message);
-  // Anybody can set the key `edit`, and only that of the message's member counts.
-  const edit = values.find((value) => value.key === "edit" && memberOf(value) === member);
+  const { hash, person, time_ms, removed, pending, undelivered, values = [] } = message;
+  // Anybody can set the key `edit`, and only that of the message's writer counts.
+  const edit = values.find((value) => value.key === "edit" && value.person === person);
   const text = edit?.text ?? message.text;
   const row = find("li", HTMLLIElement, document.importNode(template.content, true));
   row.id = hash;
-  row.classList.toggle("own", member === me);
+  row.classList.toggle("own", person === me);
   row.classList.toggle("removed", text === null);
-  showAuthor(row, member);
+  showAuthor(row, person);
   // An author can state any time, also one that no calendar has.
   const date = new Date(time_ms);
   const isDate = !Number.isNaN(date.getTime());
@@ -45,7 +44,7 @@ export function createRow(topic, message, me) {
 
   const change = find(".edit", HTMLButtonElement, row);
   const retract = find(".retract", HTMLButtonElement, row);
-  change.hidden = member !== me;
+  change.hidden = person !== me;
   change.onclick = () => {
     const edited = prompt("Edit the message", text ?? "")?.trim();
     // A mark works offline too, for a message that this browser does not store.
@@ -66,7 +65,7 @@ function showReactions(row, topic, { mark, values = [], value_totals }, me) {
   const offered = [];
   for (const emoji of REACTIONS) {
     const key = `reaction/${emoji}`;
-    const members = values.filter((value) => value.key === key).map(memberOf);
+    const members = values.filter((value) => value.key === key).map(({ person }) => person);
     const isMine = members.includes(me);
     const button = document.createElement("button");
     button.name = key;

@@ -2,20 +2,12 @@
 
 import { find, shortId, showProblem } from "./dom.js";
 
-/** @import { TopicHandle } from "osier-client" */
+/** @import { SpaceHandle, TopicHandle } from "osier-client" */
 
 const NAME_CHARS_MAX = 32;
 
 /** @type {Map<string, string>} */
 const names = new Map();
-
-/**
- * The member who has written a message or a value. Its `author` is only one of the member's devices.
- * @param {{ author: string, member?: string }} written An open space has no `member`.
- */
-export function memberOf({ author, member }) {
-  return member ?? author;
-}
 
 /**
  * A member without a name is known by its id.
@@ -40,15 +32,47 @@ export function showAuthor(element, id) {
 }
 
 /**
- * @param {TopicHandle} topic The topic that holds the space's profiles.
+ * All members must choose the same topic, also after channels were added or renamed.
+ * @param {SpaceHandle} space
+ */
+async function topicWithProfiles(space) {
+  const topics = space.topics();
+  const key = `profiles ${space.id}`;
+  const known = topics.find(({ id }) => id === localStorage.getItem(key));
+  if (known) return known;
+  const general = topics.filter(({ name }) => name === "general");
+  for (const group of [general, topics]) {
+    const counts = await Promise.all(group.map(countProfiles));
+    const found = group[counts.indexOf(Math.max(1, ...counts))];
+    if (!found) continue;
+    localStorage.setItem(key, found.id);
+    return found;
+  }
+  return general[0] ?? topics[0];
+}
+
+/** @param {TopicHandle} topic */
+async function countProfiles(topic) {
+  const view = topic.values("profile", { limit: 0 });
+  try {
+    return (await view.loaded()).totals.count;
+  } finally {
+    view.close();
+  }
+}
+
+/**
+ * @param {SpaceHandle} space
  * @param {string} me
  */
-export function showNames(topic, me) {
+export async function showNames(space, me) {
+  const topic = await topicWithProfiles(space);
+  if (!topic) return;
   topic.values("profile").subscribe(({ values }) => {
     names.clear();
     for (const value of values) {
       if (value.key !== "name" || !value.text) continue;
-      names.set(memberOf(value), [...value.text].slice(0, NAME_CHARS_MAX).join(""));
+      names.set(value.person, [...value.text].slice(0, NAME_CHARS_MAX).join(""));
     }
     for (const element of document.querySelectorAll("[data-author]")) {
       if (element instanceof HTMLElement) showAuthor(element, element.dataset.author ?? "");

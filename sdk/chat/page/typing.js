@@ -1,7 +1,7 @@
 // Typing indicators. They are ephemeral items: never stored, and any member can forge one.
 
 import { find } from "./dom.js";
-import { memberOf, nameOf } from "./names.js";
+import { nameOf } from "./names.js";
 
 /** @import { Timeline, TopicHandle } from "osier-client" */
 
@@ -25,7 +25,7 @@ export async function showTyping(topic, timeline, me, signal) {
   signal.addEventListener("abort", () => clearInterval(timer));
   find("#text", HTMLElement).addEventListener("input", send, { signal });
   timeline.subscribe(({ live }) => {
-    for (const message of live) typists.delete(memberOf(message));
+    for (const message of live) typists.delete(message.person);
     show();
   });
   for await (const item of topic.ephemeral({ signal })) {

@@ -34,8 +34,9 @@ export class UnreadCounts {
    */
   markRead(topic, timeline) {
     this.#show(topic.id, "");
-    timeline.subscribe(({ read_mark, status }) => {
-      if (!read_mark || status.loading) return;
+    timeline.subscribe(({ messages, read_mark, status }) => {
+      // A screen that is empty for lack of a server must not replace a mark.
+      if (!read_mark || status.loading || (!status.proven && messages.length === 0)) return;
       localStorage.setItem(this.#key, JSON.stringify({ ...this.#marks(), [topic.id]: read_mark }));
     });
   }
