@@ -46,10 +46,10 @@ mod tests {
             ("general", "gen\u{200c}eral", true),
             ("general", "general\u{7}", true),
             ("off topic", "off\u{a0} topic", true),
-            ("caf\u{e9}", "cafe\u{301}", true),
+            ("Caf\u{e9}", "Cafe\u{301}", true),
             ("staff", "st\u{430}ff", true),
             ("links", "Iinks", true),
-            ("caf\u{e9}", "cafe", false),
+            ("Caf\u{e9}", "Cafe", false),
             ("off topic", "offtopic", false),
             ("room 1", "room 2", false),
         ] {

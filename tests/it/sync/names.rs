@@ -24,20 +24,20 @@ fn count_named(node: &Node, name: &str) -> usize {
 fn a_name_that_looks_like_another_in_the_space_is_refused() {
     let club = Club::found();
     for owner in [&club.owner, &open_club()] {
-        owner.ok(&["space", "topic", "club", "caf\u{e9}"]);
+        owner.ok(&["space", "topic", "club", "Caf\u{e9}"]);
         for name in [
             "General",
             "general ",
             "general\u{200c}",
-            "g\u{435}neral",
-            "cafe\u{301}",
+            "gener\u{430}l",
+            "Cafe\u{301}",
         ] {
             let error = refusal(owner, &["space", "topic", "club", name]);
             assert!(error.contains("look"), "{name:?}: {error}");
         }
-        owner.ok(&["space", "topic", "club", "cafe"]);
+        owner.ok(&["space", "topic", "club", "Cafe"]);
     }
-    let error = refusal(&club.owner, &["space", "rename", "club", "cafe", "GENERAL"]);
+    let error = refusal(&club.owner, &["space", "rename", "club", "Cafe", "GENERAL"]);
     assert!(error.contains("looks like"), "{error}");
     club.owner
         .ok(&["space", "rename", "club", "general", "General"]);
