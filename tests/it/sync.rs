@@ -7,6 +7,7 @@ mod closed_bucket;
 mod closed_removal;
 pub(crate) mod complete;
 mod conservation;
+mod devices;
 pub(crate) mod false_alarm;
 pub(crate) mod iroh_relay;
 pub(crate) mod kill;

@@ -31,7 +31,8 @@ fn visible_words(name: &str) -> String {
     let letters: String = skeleton(name)
         .filter(|letter| letter.is_whitespace() || !letter.is_control())
         .collect();
-    Vec::from_iter(letters.split_whitespace()).join(" ")
+    let words: Vec<&str> = letters.split_whitespace().collect();
+    words.join(" ")
 }
 
 #[cfg(test)]

@@ -189,7 +189,7 @@ impl Topic {
         match input {
             Input::Stop | Input::Close { .. } => self.stop(cx),
             Input::Publish { .. } | Input::SetValue { .. } | Input::PassOn { .. } => {
-                self.on_write(input, cx)
+                self.on_write(input, cx);
             }
             Input::Trust {
                 command,

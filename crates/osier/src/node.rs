@@ -27,6 +27,7 @@ use crate::{
     resolve::LabelCache,
     space::SpaceTasks,
     topic::Topic,
+    value::ShownReplacements,
 };
 
 /// The most topics that a node has: 10,000, and the one that it makes at its first start. Each costs
@@ -56,6 +57,7 @@ pub(crate) struct Inner {
     /// Tells the timelines of text that was erased without an entry or a record.
     pub(crate) discards: watch::Sender<()>,
     pub(crate) labels: LabelCache,
+    pub(crate) replacements: Arc<ShownReplacements>,
     pub(crate) problems: Problems,
     checks: Mutex<Vec<IndexCheck>>,
     pub(crate) spaces: SpaceTasks,
@@ -112,6 +114,7 @@ impl Osier {
             topic_changes: watch::Sender::default(),
             discards: watch::Sender::default(),
             labels: LabelCache::default(),
+            replacements: Arc::default(),
             problems,
             checks: Mutex::default(),
             spaces: SpaceTasks::default(),

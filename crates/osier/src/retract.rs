@@ -1,5 +1,7 @@
 //! Retracting a message (`specs/14-retraction.md`).
 
+use std::collections::BTreeSet;
+
 use osier_core::{Entry, EntryHash, Kind, Label, NodeId, Retraction, Role, Seq, Verified};
 use osier_session::{Mark, View, ViewError, quarantined_entry, stored_entry};
 
@@ -18,7 +20,7 @@ impl Topic {
     /// Only the message's author and the topic's owner can. The entry keeps its place in the
     /// history, and its items become [`Item::Gone`](crate::Item::Gone). If this node has retracted
     /// the message already, nothing is written. The values about the message go with it, and a single
-    /// value can be retracted in the same way.
+    /// value can be retracted in the same way. It takes along the values that it has replaced on its member's other devices.
     ///
     /// In a closed space, each device of the author's member can, and so can an admin. An admin's record is in the
     /// roster, so that call needs the space's server.
@@ -59,6 +61,8 @@ impl Topic {
             let kind = header.kind();
             return Err(Error::NotAMessage { entry, kind });
         }
+        self.retract_replaced(self.replaced_by(&target).await?)
+            .await?;
         self.retract_of(header.author(), entry).await
     }
 
@@ -70,13 +74,23 @@ impl Topic {
     pub async fn retract_at(&self, mark: Mark) -> Result<EntryHash> {
         match self.retract(mark.hash()).await {
             Err(Error::UnknownEntry(hash) | Error::EntryOutOfReach(hash)) => {
+                self.retract_replaced(self.inner.replacements.replaced_by(hash))
+                    .await?;
                 self.retract_of(mark.author(), hash).await
             }
             other => other,
         }
     }
 
-    async fn retract_of(&self, author: NodeId, entry: EntryHash) -> Result<EntryHash> {
+    /// They go before the value that has replaced them, so that no reader sees them return.
+    async fn retract_replaced(&self, values: BTreeSet<Mark>) -> Result<()> {
+        for value in values {
+            self.retract_of(value.author(), value.hash()).await?;
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn retract_of(&self, author: NodeId, entry: EntryHash) -> Result<EntryHash> {
         let me = self.inner.id();
         if !self.authors()?.may_retract(me, author) {
             if let Some(space) = self.closed_space()? {

@@ -3,19 +3,22 @@
 //! | module | contents |
 //! | --- | --- |
 //! | this one | writing them |
+//! | `replaced` | what a retraction must take along |
 //! | `subject` | what a value is about |
 //! | `view` | reading them, live and with a proof |
 
+mod replaced;
 mod subject;
 mod view;
 
 use bytes::Bytes;
-use osier_core::{EntryHash, NodeId, ValueDraft};
+use osier_core::{EntryHash, NodeId, SubjectId, ValueDraft};
 use osier_runtime::wall_clock;
 use osier_session::{Mark, Members, stored_entry};
 use osier_sync::Overwrite;
 pub use osier_sync::{Value, Values};
 
+pub(crate) use self::replaced::ShownReplacements;
 pub use self::{
     subject::Subject,
     view::{Selection, ValueUpdate, ValueView},
@@ -73,21 +76,26 @@ impl Topic {
     pub async fn unset(&self, subject: impl Into<Subject>, key: &str) -> Result<EntryHash> {
         let subject = subject.into();
         let hash = self.write_value(subject.clone(), key, None).await?;
-        self.retract_from_other_devices(subject, key).await?;
+        self.retract_from_other_devices(subject.id()?, key).await?;
         Ok(hash)
     }
 
     /// Readers of release 0.3.0 let no device clear the value of another (`CLO-9`).
-    async fn retract_from_other_devices(&self, subject: Subject, key: &str) -> Result<()> {
-        let (me, authors) = (self.inner.id(), self.authors()?);
-        if authors.devices(authors.member(me)).len() == 1 {
+    async fn retract_from_other_devices(&self, subject: SubjectId, key: &str) -> Result<()> {
+        if !self.has_other_devices()? {
             return Ok(());
         }
-        let view = self.values(Selection::of(subject).members([me])).await?;
+        let me = self.inner.id();
+        let view = self.values_of_member(subject, me).await?;
         for mark in view.loaded().await?.values.set_by_others(me, key) {
-            self.retract_at(mark).await?;
+            self.retract_of(mark.author(), mark.hash()).await?;
         }
         Ok(())
+    }
+
+    fn has_other_devices(&self) -> Result<bool> {
+        let authors = self.authors()?;
+        Ok(authors.devices(authors.member(self.inner.id())).len() > 1)
     }
 
     async fn write_value(
@@ -109,7 +117,15 @@ impl Topic {
         let key = key.to_owned();
         let seen = self
             .read(move |view| Overwrite::read(view, id, &key, wall_clock()).map_err(Error::read));
-        let overwrite = seen.await?;
+        let mut overwrite = seen.await?;
+        // It stays open until the write is dated (`VAL-15`).
+        let mut view = None;
+        if overwrite.has_implausible_floor(wall_clock()) && self.has_other_devices()? {
+            let view = view.insert(self.values_of_member(id, self.inner.id()).await?);
+            if view.loaded().await?.is_proven() {
+                overwrite.rely_on_view();
+            }
+        }
         let hashes = self
             .inner
             .node()

@@ -1,12 +1,16 @@
 //! How a write of a value beats those that its writer has seen, whatever the clocks (`VAL-15`).
 //!
 //! Among one device's values the sequence number decides. Between devices the date does, so a new value is dated after
-//! the others for its key.
+//! the others for its key. A cache keeps none of those below its floor, although a view may have shown them. So the floor
+//! stands in for them.
 
-use osier_core::{NodeId, OrderKey, SubjectId, Timestamp};
+use osier_core::{Coverage, NodeId, OrderKey, SubjectId, Timestamp};
 use osier_session::{LatestValues, Mark, Members, Subjects, View, ViewError};
 
 use crate::{limit::CLOCK_CORRECTION_MAX, timeline::horizon};
+
+/// Anybody can raise a floor with a wrong date. This leaves later dates for the member's other devices.
+const FLOOR_FOLLOWED_MAX: Timestamp = Timestamp::from_millis(OrderKey::TIME_MAX.as_millis() / 2);
 
 /// What a node has seen of one subject and key.
 #[derive(Debug, Clone)]
@@ -14,6 +18,8 @@ pub struct Overwrite {
     subject: SubjectId,
     key: String,
     latest: LatestValues,
+    /// The store lacks the values before this date.
+    floor: Option<Timestamp>,
 }
 
 impl Overwrite {
@@ -25,11 +31,26 @@ impl Overwrite {
         wall: Timestamp,
     ) -> Result<Self, ViewError> {
         let horizon = horizon(wall, osier_core::Duration::default()).time();
+        let floor = match view.summary().coverage {
+            Coverage::Complete => None,
+            Coverage::From { floor } => Some(floor.time.min(FLOOR_FOLLOWED_MAX)),
+        };
         Ok(Self {
             subject,
+            floor,
             key: key.to_owned(),
             latest: LatestValues::read(view, (subject, key), horizon)?,
         })
+    }
+
+    /// Whether the floor would date the write far ahead. Either this node's clock is wrong, or a writer's.
+    pub fn has_implausible_floor(&self, wall: Timestamp) -> bool {
+        self.floor > Some(latest_plausible(wall))
+    }
+
+    /// An open view has proven the values of this node's member, so no floor need stand in for them.
+    pub const fn rely_on_view(&mut self) {
+        self.floor = None;
     }
 
     /// Adds what an open view has fetched, and the store may lack.
@@ -50,19 +71,25 @@ impl Overwrite {
         me: NodeId,
         wall: Timestamp,
     ) -> Option<Timestamp> {
-        // All members have the key of their name, for example. One absurd date must not spread to all of those.
-        let plausible_ms = wall
-            .as_millis()
-            .saturating_add(CLOCK_CORRECTION_MAX.as_millis());
         let mut earliest = self.latest.from;
+        let has_other_devices = members.devices(members.member(me)).len() > 1;
+        if has_other_devices || !self.has_implausible_floor(wall) {
+            earliest = earliest.max(self.floor.unwrap_or_default());
+        }
         for mark in self.latest.marks.iter().filter(|mark| mark.author() != me) {
-            let time_ms = mark.time().as_millis();
-            if time_ms <= plausible_ms || members.are_one_member(mark.author(), me) {
-                earliest = earliest.max(Timestamp::from_millis(time_ms.saturating_add(1)));
+            if mark.time() <= latest_plausible(wall) || members.are_one_member(mark.author(), me) {
+                let after_ms = mark.time().as_millis().saturating_add(1);
+                earliest = earliest.max(Timestamp::from_millis(after_ms));
             }
         }
         (earliest <= OrderKey::TIME_MAX).then_some(earliest)
     }
+}
+
+/// All members have the key of their name, for example. One absurd date must not spread to all of those.
+fn latest_plausible(wall: Timestamp) -> Timestamp {
+    let lead_ms = CLOCK_CORRECTION_MAX.as_millis();
+    Timestamp::from_millis(wall.as_millis().saturating_add(lead_ms))
 }
 
 #[cfg(test)]

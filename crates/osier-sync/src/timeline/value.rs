@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use osier_core::{MemberId, NodeId};
+use osier_core::{EntryHash, MemberId, NodeId};
 use osier_session::Mark;
 
 /// What one node has set for a subject and a key.
@@ -39,8 +39,16 @@ pub struct Values {
     pub withheld: u64,
     /// Where the next older page begins, if there is one.
     pub older: Option<Mark>,
-    /// The keys and marks of the values that a member has overwritten or cleared on another device.
-    pub(super) replaced: Vec<(String, Mark)>,
+    pub(super) replaced: Vec<Replaced>,
+}
+
+/// A value that its member has overwritten or cleared on another device.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Replaced {
+    pub(super) key: String,
+    pub(super) mark: Mark,
+    /// The latest entry for the key.
+    pub(super) by: Mark,
 }
 
 #[deny(missing_docs)]
@@ -64,9 +72,16 @@ impl Values {
     #[doc(hidden)]
     pub fn set_by_others(&self, me: NodeId, key: &str) -> Vec<Mark> {
         let listed = self.list.iter().map(|value| (&value.key, value.mark));
-        let all = listed.chain(self.replaced.iter().map(|(key, mark)| (key, *mark)));
+        let all = listed.chain(self.replaced.iter().map(|value| (&value.key, value.mark)));
         let found = all.filter(|(its_key, mark)| *its_key == key && mark.author() != me);
         found.map(|(_, mark)| mark).collect()
+    }
+
+    /// Each entry that replaces a value of another device, and that value.
+    #[doc(hidden)]
+    pub fn replacements(&self) -> impl Iterator<Item = (EntryHash, Mark)> {
+        let replaced = self.replaced.iter();
+        replaced.map(|value| (value.by.hash(), value.mark))
     }
 
     /// Whether some are left out for lack of room, or are on another page.

@@ -1,10 +1,6 @@
 //! Puts a subject's stored and fetched values together (`VAL-9`).
 
-use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
 use osier_core::{Entry, Label, NodeId, Retraction, Seq, SubjectId};
 use osier_policy::Archived;
@@ -13,7 +9,7 @@ use osier_session::{Labelled, Lookup, Lsn, Mark, Members, Subjects, ValueSet, Vi
 use super::{
     RevokedWriters,
     stored::NEW_ENTRIES_MAX,
-    value::{Value, Values},
+    value::{Replaced, Value, Values},
 };
 use crate::{authors::Authors, log::read_log};
 
@@ -189,7 +185,7 @@ fn stored_beside<'a>(answers: &[&ValueSet], stored: &'a ValueSet) -> Vec<&'a Lab
 fn show(set: &ValueSet, sources: &Sources<'_>) -> Values {
     let mut newest_first: Vec<&Labelled> = set.slots.values().collect();
     newest_first.sort_unstable_by_key(|value| Reverse(Mark::of(value.entry())));
-    let mut decided = BTreeSet::new();
+    let mut latest = BTreeMap::new();
     let mut list = Vec::new();
     let mut replaced = Vec::new();
     let mut withheld = 0;
@@ -199,17 +195,22 @@ fn show(set: &ValueSet, sources: &Sources<'_>) -> Values {
             withheld += u64::from(value.is_standing());
             continue;
         };
-        let is_latest =
-            decided.insert((sources.authors.member(entry.signer()), content.key.clone()));
-        match (value.is_standing(), is_latest) {
+        let mark = Mark::of(entry);
+        let member_and_key = (sources.authors.member(entry.signer()), content.key.clone());
+        let by = *latest.entry(member_and_key).or_insert(mark);
+        match (value.is_standing(), by == mark) {
             (false, _) => {}
-            (true, false) => replaced.push((content.key, Mark::of(entry))),
+            (true, false) => replaced.push(Replaced {
+                key: content.key,
+                mark,
+                by,
+            }),
             (true, true) => list.push(Value {
                 author: entry.signer(),
                 member: sources.authors.member_of(entry.signer()),
                 key: content.key,
                 bytes: content.bytes,
-                mark: Mark::of(entry),
+                mark,
                 is_pending: sources.own.is_pending(entry),
                 is_undelivered: sources.own.is_undelivered(entry),
             }),

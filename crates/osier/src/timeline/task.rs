@@ -173,6 +173,7 @@ impl Task {
             self.note(&event);
         }
         let store = node.store()?;
+        let replacements = Arc::clone(&node.replacements);
         drop(node);
         let news = std::mem::take(&mut self.news);
         let composer = Arc::clone(&self.composer);
@@ -185,6 +186,10 @@ impl Task {
             composed.map_err(Error::read)
         };
         let composition = blocking(compose).await?;
+        replacements.note(&composition.values);
+        for message in &composition.messages {
+            replacements.note(&message.values);
+        }
         let has_other_unfetched = self.composer.lock().wanted.unfetched != self.wanted.unfetched;
         if has_other_unfetched {
             let node = self.node.upgrade().ok_or(Error::Stopped)?;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use osier_core::{Away, NodeId};
+use osier_core::{Away, NodeId, SubjectId};
 use osier_session::{
     Mark, ValueQuery,
     limit::{QUERY_MEMBERS_MAX, SUBJECT_VALUES},
@@ -134,9 +134,26 @@ impl Topic {
     /// # Errors
     /// If the selection is beyond its limits, and as for [`Topic::timeline`].
     pub async fn values(&self, selection: impl Into<Selection>) -> Result<ValueView> {
-        let query = Arc::new(selection.into().into_query()?);
-        let timeline = self.timeline_without_messages(Scope::Values(query)).await?;
-        Ok(ValueView(timeline))
+        self.open_values(selection.into().into_query()?).await
+    }
+
+    pub(super) async fn values_of_member(
+        &self,
+        subject: SubjectId,
+        device: NodeId,
+    ) -> Result<ValueView> {
+        let query = ValueQuery {
+            subject,
+            members: Some(vec![device]),
+            upto: None,
+            limit: SUBJECT_VALUES.values,
+        };
+        self.open_values(query).await
+    }
+
+    async fn open_values(&self, query: ValueQuery) -> Result<ValueView> {
+        let scope = Scope::Values(Arc::new(query));
+        Ok(ValueView(self.timeline_without_messages(scope).await?))
     }
 }
 

@@ -148,6 +148,34 @@ fn a_change_follows_that_of_the_own_device_whose_clock_is_years_ahead() {
     }
 }
 
+/// After its restart the phone knows neither the value nor the server's time.
+#[test]
+fn an_offline_change_on_a_slow_device_beats_a_value_below_its_cache() {
+    for behind_ms in [HOUR_MS, 72 * HOUR_MS] {
+        let phone = NodeSpec {
+            person: Person::SameAs(LAPTOP),
+            wall_off_ms: -behind_ms,
+            ..NodeSpec::light(10)
+        };
+        let mut world = running(&[NodeSpec::peer(), phone], |knobs| {
+            knobs.closed = 1;
+            knobs.values = 1;
+        });
+        set(&mut world, LAPTOP, Some("Monday"));
+        // Messages from the future take only bytes of a cache.
+        world.publish_large(SERVER, 0, 1, 700_000);
+        talk(&mut world);
+        assert_eq!(shown_to(&mut world, PHONE), ["Monday"]);
+        world.stop(SERVER);
+        world.stop(PHONE);
+        world.start(PHONE);
+        set(&mut world, PHONE, Some("Friday"));
+        world.start(SERVER);
+        world.run_for(60 * SEC);
+        assert_eq!(shown_to(&mut world, SERVER), ["Friday"]);
+    }
+}
+
 /// The view is closed by then, and the cache has never had the value.
 #[test]
 fn a_light_node_whose_clock_is_behind_beats_a_value_that_it_has_fetched() {
