@@ -5,22 +5,24 @@ use osier_api::{Spaces, Topic, Topics, hex};
 
 /// The topics that can receive Nostr events: all except the control topics of spaces.
 pub(crate) fn without_spaces(topics: &Topics, spaces: &Spaces) -> Vec<TopicLabel> {
-    let mut topics = labels(topics);
+    let mut topics = labels(topics, spaces);
     topics.retain(|topic| spaces.spaces.iter().all(|space| space.id != hex(topic.id)));
-    for topic in topics.iter_mut().filter(|topic| topic.name != FIRST_TOPIC) {
-        let mut listed = spaces.spaces.iter().flat_map(|space| &space.state.topics);
-        topic.yields &= !listed.any(|other| other.name == topic.name && other.id != hex(topic.id));
-    }
     topics
 }
 
-pub(crate) fn labels(list: &Topics) -> Vec<TopicLabel> {
+pub(crate) fn labels(list: &Topics, spaces: &Spaces) -> Vec<TopicLabel> {
+    let has_listed_namesake = |topic: &Topic| {
+        let mut listed = spaces.spaces.iter().flat_map(|space| &space.state.topics);
+        listed.any(|other| other.name == topic.name && other.id != topic.id)
+    };
     let label = |topic: &Topic| {
         Some(TopicLabel {
             id: topic.id.as_str().parse().ok()?,
             name: topic.name.clone(),
             owned: topic.owned,
-            yields: topic.owned && topic.entries == 0,
+            yields: topic.owned
+                && topic.entries == 0
+                && (topic.name == FIRST_TOPIC || !has_listed_namesake(topic)),
         })
     };
     list.topics.iter().filter_map(label).collect()

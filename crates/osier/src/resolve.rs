@@ -108,7 +108,11 @@ impl Osier {
     #[doc(hidden)]
     pub fn labels_for(&self, named: &str) -> Result<Vec<TopicLabel>> {
         let mut labels = self.topic_labels()?;
-        let namesakes = labels.iter().filter(|label| label.name == named);
+        if named.parse::<TopicId>().is_ok() {
+            return Ok(labels);
+        }
+        let loose = loosely(named);
+        let namesakes = labels.iter().filter(|label| loosely(&label.name) == loose);
         let namesakes: Vec<TopicId> = namesakes.map(|label| label.id).collect();
         if namesakes.len() > 1 {
             let mut removed = Vec::new();
@@ -118,13 +122,10 @@ impl Osier {
             if removed.len() < namesakes.len() {
                 labels.retain(|label| !removed.contains(&label.id));
             }
-        } else if namesakes.is_empty()
-            && named.parse::<TopicId>().is_err()
-            && self.is_name_in_a_roster(named)?
-        {
+        }
+        if labels.iter().all(|label| label.name != named) && self.is_name_in_a_roster(named)? {
             // The person may mean that private topic, and its text must not go to a public one.
-            let loose = loosely(named);
-            labels.retain(|label| loosely(&label.name) != loose);
+            labels.retain(|label| !namesakes.contains(&label.id));
         }
         Ok(labels)
     }

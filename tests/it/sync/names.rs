@@ -52,6 +52,12 @@ fn a_removed_topic_gives_up_its_name() {
         owner.ok(&["space", "topic", "club", "general"]);
         publish(owner, "second");
         assert!(has(owner, "second") && !has(owner, "first"));
+        owner.ok(&["publish", "General", "--text", "third"]);
+        assert!(has(owner, "third"));
+        owner.ok(&["space", "rm", "club", "general"]);
+        owner.ok(&["space", "topic", "club", "General"]);
+        publish(owner, "fourth");
+        assert!(owner.ok(&["export", "General"]).contains("fourth"));
     }
 }
 
@@ -64,6 +70,10 @@ fn a_space_does_not_take_the_name_of_a_members_own_empty_topic() {
     wait_until("the member has both", || count_named(&member, "diary") == 2);
     let error = refusal(&member, &["publish", "diary", "--text", "private"]);
     assert!(error.contains("names 2 topics"), "{error}");
+
+    let said = run(&club.owner.data(), &["topic", "new", "diary"]).stderr;
+    let said = String::from_utf8_lossy(&said);
+    assert!(said.contains("Name one by its id"), "{said}");
 }
 
 #[test]

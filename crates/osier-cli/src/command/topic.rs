@@ -176,7 +176,7 @@ pub(super) fn warn_of_missing_relay(out: Output, ticket: &Ticket) {
 
 /// Owners choose names, so a node can end up with several topics of the same name.
 fn warn_of_duplicate_name(out: Output, node: &Client, name: &str) -> Result {
-    let mut topics = label::labels(&node.topics()?);
+    let mut topics = label::labels(&node.topics()?, &node.get("/v1/spaces")?);
     topics.retain(|topic| topic.name == name);
     if topics.len() < 2 {
         return Ok(());
