@@ -254,6 +254,20 @@ test("the chat", LIMIT, async (t) => {
     await last(one).locator("b", { hasText: "second" }).waitFor({ state: "attached" });
   });
 
+  await t.test("a renamed channel has its new name at once, and keeps the profiles", async (t) => {
+    const space = await servedSpace(t, data);
+    await space.renameTopic("general", "square");
+    await one.getByRole("button", { name: "square" }).waitFor();
+    // A new visitor does not know where the profiles were.
+    await two.evaluate(() => {
+      const keys = Object.keys(localStorage).filter((key) => key.startsWith("profiles"));
+      for (const key of keys) localStorage.removeItem(key);
+    });
+    await two.reload();
+    await two.locator("#me b", { hasText: "second" }).waitFor({ state: "attached" });
+    await untilLast(two, "from the laptop");
+  });
+
   await t.test("the recovery link stays until the member has saved it", async () => {
     assert.match(await takeLink(two, "Save your recovery link", "I have saved it"), /#./);
     await until("it is erased", async () => !(await takeLink(two, "Save your recovery link")));
