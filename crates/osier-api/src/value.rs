@@ -132,6 +132,13 @@ pub struct ValuePage {
 /// A message of a stream of values.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "type", rename_all = "snake_case")]
+#[cfg_attr(
+    target_pointer_width = "64",
+    expect(
+        clippy::large_enum_variant,
+        reason = "it is serialized at once, never stored"
+    )
+)]
 pub enum ValueEvent {
     /// The changes since the last one. The first has all values.
     Values {

@@ -48,11 +48,11 @@ fn state(code: ViewCode, proven: &str, doubt: &str) -> String {
         ViewCode::Loading => return "Waiting for the server.".to_owned(),
         ViewCode::NoAccess => return "You have no access to this now.".to_owned(),
         ViewCode::NoSuchMessage => return "There is no such message.".to_owned(),
-        ViewCode::Unreachable => "the server cannot be reached. Trying again",
+        ViewCode::Unreachable => "a server cannot be reached. Trying again",
         ViewCode::Unconfirmed | ViewCode::ByDate | ViewCode::StoppedEarly => {
             "the server cannot confirm what it has. Trying again"
         }
-        ViewCode::NoArchive => "no server is known",
+        ViewCode::NoArchive => "no server can confirm what is here",
         ViewCode::Diverged => "the servers disagree",
         ViewCode::Storage => "this device cannot save changes",
         ViewCode::Indexing => "this device is finishing an update",
