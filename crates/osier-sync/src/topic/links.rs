@@ -400,4 +400,22 @@ mod tests {
             assert!(!is_planned(stranger));
         }
     }
+
+    /// `POL-17`: without an archive in reach, each checkpoint of a lost disk begins another.
+    #[test]
+    fn a_series_of_recoveries_does_not_postpone_the_next_session() {
+        let mut fixture = Fixture::new(MEMBER, Writing::Open);
+        let (mut base, mut completion) = fixture.parts();
+        add_neighbor(
+            &mut base,
+            &mut completion.history,
+            node(OWNER),
+            &mut fixture.cx(),
+        );
+        completion.begin_recovery(&mut base, &mut fixture.cx());
+        let first = base.peers[&node(OWNER)].retry_at();
+        assert!(first.is_some());
+        completion.begin_recovery(&mut base, &mut fixture.cx());
+        assert_eq!(base.peers[&node(OWNER)].retry_at(), first);
+    }
 }

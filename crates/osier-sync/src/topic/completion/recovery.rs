@@ -218,7 +218,7 @@ mod tests {
     use crate::{
         fixture::{Fixture, MEMBER, OWNER, at, node},
         input::SessionKey,
-        topic::{links, peers::session::SessionStart},
+        topic::peers::session::SessionStart,
     };
 
     #[test]
@@ -231,24 +231,6 @@ mod tests {
         let history = &completion.history;
         assert!(!history.vouches_for_itself(&base) && history.holds_writes());
         assert_ne!(history.ledger().store(), store);
-    }
-
-    /// `POL-17`: without an archive in reach, each checkpoint of a lost disk begins another.
-    #[test]
-    fn a_series_of_recoveries_does_not_postpone_the_next_session() {
-        let mut fixture = Fixture::new(MEMBER, Writing::Open);
-        let (mut base, mut completion) = fixture.parts();
-        links::add_neighbor(
-            &mut base,
-            &mut completion.history,
-            node(OWNER),
-            &mut fixture.cx(),
-        );
-        completion.begin_recovery(&mut base, &mut fixture.cx());
-        let first = base.peers[&node(OWNER)].retry_at();
-        assert!(first.is_some());
-        completion.begin_recovery(&mut base, &mut fixture.cx());
-        assert_eq!(base.peers[&node(OWNER)].retry_at(), first);
     }
 
     /// `POL-17`.
