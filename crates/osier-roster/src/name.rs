@@ -2,6 +2,7 @@
 //!
 //! The answer depends on the version of Unicode. So it only refuses new names, and never decides whether a record is valid.
 
+#[cfg(not(target_family = "wasm"))]
 use unicode_security::skeleton;
 
 /// What a name looks like: its skeleton by <https://www.unicode.org/reports/tr39/#Confusable_Detection>.
@@ -33,6 +34,22 @@ fn visible_words(name: &str) -> String {
         .collect();
     let words: Vec<&str> = letters.split_whitespace().collect();
     words.join(" ")
+}
+
+/// A skeleton without the table of confusable letters, which would add 100 KB to a browser's download. A browser is never
+/// a sequencer, so it judges only the names that its own user gives in an open space.
+#[cfg(target_family = "wasm")]
+fn skeleton(name: &str) -> impl Iterator<Item = char> {
+    use icu_normalizer::DecomposingNormalizerBorrowed;
+    use icu_properties::{CodePointSetData, props::DefaultIgnorableCodePoint};
+
+    let invisible = CodePointSetData::new::<DefaultIgnorableCodePoint>();
+    let letters: Vec<char> = DecomposingNormalizerBorrowed::new_nfd()
+        .normalize(name)
+        .chars()
+        .filter(|letter| !invisible.contains(*letter))
+        .collect();
+    letters.into_iter()
 }
 
 #[cfg(test)]
