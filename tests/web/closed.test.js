@@ -23,6 +23,13 @@ test("browsers create, join and are removed from a closed space", SLOW, async (t
   );
   assert.match(alone.message, /a browser cannot be the server/);
 
+  const lookAlike = await tab.evaluate(async () => {
+    const town = await app.owner.createSpace("town");
+    await town.createTopic("Caf\u00e9");
+    return app.outcome(town.createTopic("Cafe\u0301\u200c"));
+  });
+  assert.match(lookAlike.message, /looks different/);
+
   const { saved, members, phone } = await tab.evaluate(async (server) => {
     const saved = [];
     const club = await app.owner.createSpace("club", { closed: true, server });

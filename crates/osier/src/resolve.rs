@@ -119,13 +119,24 @@ impl Osier {
             for id in &namesakes {
                 removed.extend(self.is_removed(*id)?.then_some(*id));
             }
-            if removed.len() < namesakes.len() {
-                labels.retain(|label| !removed.contains(&label.id));
+            let mut spaces_of_heirs = Vec::new();
+            for id in namesakes.iter().filter(|id| !removed.contains(id)) {
+                spaces_of_heirs.push(self.topic(*id)?.ticket.closed_space());
+            }
+            for id in removed {
+                // One of a closed space may have been private, so its name does not lead out of that space.
+                let space = self.topic(id)?.ticket.closed_space();
+                if spaces_of_heirs
+                    .iter()
+                    .any(|heir| space.is_none() || *heir == space)
+                {
+                    labels.retain(|label| label.id != id);
+                }
             }
         }
         if labels.iter().all(|label| label.name != named) && self.is_name_in_a_roster(named)? {
             // The person may mean that private topic, and its text must not go to a public one.
-            labels.retain(|label| !namesakes.contains(&label.id));
+            labels.clear();
         }
         Ok(labels)
     }

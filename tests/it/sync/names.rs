@@ -77,6 +77,18 @@ fn a_space_does_not_take_the_name_of_a_members_own_empty_topic() {
 }
 
 #[test]
+fn a_name_does_not_lead_out_of_a_closed_space_once_its_topic_is_gone() {
+    let club = Club::found();
+    club.owner
+        .ok(&["space", "topic", "club", "staff", "--private"]);
+    club.owner.new_topic("Staff");
+    club.owner.ok(&["publish", "Staff", "--text", "public"]);
+    club.owner.ok(&["space", "rm", "club", "staff"]);
+    refusal(&club.owner, &["publish", "staff", "--text", "secret"]);
+    assert!(!club.owner.ok(&["export", "Staff"]).contains("secret"));
+}
+
+#[test]
 fn the_name_of_a_private_topic_leads_to_no_other_that_looks_like_it() {
     let club = Club::found();
     let member = club.admit();
