@@ -134,11 +134,23 @@ impl Osier {
                 }
             }
         }
-        if labels.iter().all(|label| label.name != named) && self.is_name_in_a_roster(named)? {
-            // The person may mean that private topic, and its text must not go to a public one.
-            labels.clear();
+        if labels.iter().all(|label| label.name != named) {
+            self.drop_similar(&mut labels, named)?;
         }
         Ok(labels)
+    }
+
+    /// The person may mean a private topic that has or had this name, and its text must not go to a public one.
+    fn drop_similar(&self, labels: &mut Vec<TopicLabel>, named: &str) -> Result<()> {
+        for space in self.spaces()? {
+            if space.has_topic_named(named)? {
+                labels.clear();
+            } else if space.has_ever_named(named)? {
+                let listed = space.listed()?;
+                labels.retain(|label| listed.iter().any(|ticket| ticket.topic() == label.id));
+            }
+        }
+        Ok(())
     }
 
     /// A person has chosen to join any other topic, but those of a space come unasked.
@@ -158,15 +170,6 @@ impl Osier {
         let topic = self.topic(id)?;
         for space in self.spaces()? {
             if space.has_ever_listed(&topic)? {
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    }
-
-    fn is_name_in_a_roster(&self, name: &str) -> Result<bool> {
-        for space in self.spaces()? {
-            if space.has_topic_named(name)? {
                 return Ok(true);
             }
         }

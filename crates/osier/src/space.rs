@@ -231,7 +231,7 @@ impl Space {
     }
 
     /// The listed topics, as tickets without addresses.
-    fn listed(&self) -> Result<Vec<Ticket>> {
+    pub(crate) fn listed(&self) -> Result<Vec<Ticket>> {
         tickets_in(self.manifest()?.as_ref())
     }
 

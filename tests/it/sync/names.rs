@@ -83,7 +83,17 @@ fn a_name_does_not_lead_out_of_a_closed_space_once_its_topic_is_gone() {
         .ok(&["space", "topic", "club", "staff", "--private"]);
     club.owner.new_topic("Staff");
     club.owner.ok(&["publish", "Staff", "--text", "public"]);
-    club.owner.ok(&["space", "rm", "club", "staff"]);
+    for change in [
+        &["space", "rename", "club", "staff", "people"][..],
+        &["space", "rename", "club", "people", "staff"],
+        &["space", "rm", "club", "staff"],
+    ] {
+        club.owner.ok(change);
+        run(
+            &club.owner.data(),
+            &["publish", "staff", "--text", "secret"],
+        );
+    }
     refusal(&club.owner, &["publish", "staff", "--text", "secret"]);
     assert!(!club.owner.ok(&["export", "Staff"]).contains("secret"));
 }

@@ -1,6 +1,7 @@
 //! What a space knows of the names of its topics, beyond those that it lists for this node.
 
 use osier_core::{Control, TopicId};
+use osier_roster::{Change, Record};
 use osier_session::stored_entry;
 
 use super::{Space, tickets_in};
@@ -19,6 +20,19 @@ impl Space {
                 .topics()
                 .values()
                 .any(|topic| topic.name == name)
+        }))
+    }
+
+    /// Whether the roster has ever given a topic this name.
+    pub(crate) fn has_ever_named(&self, name: &str) -> Result<bool> {
+        let Some(log) = self.control.roster_log()? else {
+            return Ok(false);
+        };
+        let mut requests = log.records().iter().filter_map(Record::request);
+        Ok(requests.any(|request| match request.change() {
+            Change::CreateTopic(topic) => topic.name == name,
+            Change::RenameTopic { name: new, .. } => new == name,
+            _ => false,
         }))
     }
 
