@@ -136,7 +136,7 @@ impl Departures {
         node: NodeIndex,
         now: Time,
         archives: &[NodeIndex],
-        witnesses: Vec<NodeIndex>,
+        mut witnesses: Vec<NodeIndex>,
     ) {
         let mut knowledge = self.knowledge.iter();
         let is_accounted_for = knowledge.any(|(((observer, _), archive), knowledge)| {
@@ -154,6 +154,13 @@ impl Departures {
                 unknown_to.push(*observer);
             }
         }
+        // Until its link times out, a node that is cut off still takes itself to be in sync, but with an earlier disk.
+        witnesses.retain(|witness| {
+            let mut all = self.knowledge.iter();
+            all.any(|(((observer, _), archive), knowledge)| {
+                (observer, *archive) == (witness, node) && knowledge.last_heard >= in_use_since
+            })
+        });
         self.replaced_disks.push(ReplacedDisk {
             node,
             at: now,
@@ -275,6 +282,20 @@ mod tests {
         let disks = departures.replaced_disks();
         assert!(disks[0].unknown_to.is_empty());
         assert_eq!(disks[1].unknown_to, [absent]);
+    }
+
+    #[test]
+    fn nobody_witnesses_the_end_of_a_disk_that_it_has_never_heard_of() {
+        let mut departures = Departures::default();
+        let [cut_off, informed] = [2, 3].map(|node| (node, topic()));
+        departures.heard(cut_off, 1, 5);
+        departures.heard(informed, 1, 5);
+        departures.disk_replaced(1, 10, &[2, 3], vec![2, 3]);
+        departures.heard(informed, 1, 15);
+        departures.disk_replaced(1, 20, &[2, 3], vec![2, 3]);
+        let disks = departures.replaced_disks();
+        assert_eq!(disks[0].witnesses, [2, 3]);
+        assert_eq!(disks[1].witnesses, [3]);
     }
 
     #[test]
