@@ -176,7 +176,7 @@ interface TimelineStatus {
   loading: boolean;
   has_older: boolean;
   lost_before?: number;
-  text: string;
+  details: string;
 }
 
 interface TimelineUpdate {

@@ -68,7 +68,8 @@ function onState({ running, text }) {
  */
 function listChannels(space, me) {
   const topics = space.topics();
-  const isListed = (/** @type {TopicHandle} */ { id, name }) => buttons.get(id)?.textContent === name;
+  const isListed = (/** @type {TopicHandle} */ { id, name }) =>
+    buttons.get(id)?.textContent === name;
   const isSame = topics.length === buttons.size && topics.every(isListed);
   // The list is also empty for a member who has been removed.
   if (topics.length === 0) showStatus("unproven", "There is no channel that you can read.");
