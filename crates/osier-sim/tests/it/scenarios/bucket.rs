@@ -2,7 +2,7 @@
 
 use osier_core::{Control, Role};
 use osier_sim::{Action, Damage, NodeSpec, SEC, World};
-use osier_status::{BucketOutcome, BucketState, SyncEvent, Synced, TopicPhase};
+use osier_status::{BucketOutcome, BucketState, NextStep, SyncEvent, Synced, TopicPhase};
 use strum::IntoEnumIterator;
 
 use super::support::{entries, has_emitted, no_violation, phase, reaches, synced, tuned};
@@ -247,6 +247,27 @@ fn a_checkpoint_from_the_future_is_refused() {
     world.start(JOINER);
     world.run_for(15 * SEC);
     assert!(has_failed_with(&world, "clock"));
+}
+
+/// `CMP-210`.
+#[test]
+fn a_replay_node_that_only_a_bucket_confirms_names_the_archive_to_ask() {
+    let specs = vec![NodeSpec::archive(), NodeSpec::peer(), NodeSpec::replay(5)];
+    let mut world = tuned(specs, |knobs| knobs.buckets = 1);
+    world.start(OWNER);
+    for _ in 0..20 {
+        upload_more(&mut world, 1);
+    }
+    world.stop(OWNER);
+    world.wipe(OWNER);
+    world.start(JOINER);
+    world.run_for(15 * SEC);
+    world.start(OWNER);
+    world.run_for(90 * SEC);
+    let said = verdict(&world, JOINER);
+    assert!(said.as_of.is_some() && !said.coverage.is_complete());
+    let step = world.detail(JOINER, 0).and_then(|detail| detail.next_step);
+    assert_eq!(step, Some(NextStep::AskArchive(world.node_id(OWNER))));
 }
 
 #[test]

@@ -58,7 +58,11 @@ pub(crate) fn detail(
 }
 
 fn next_step(base: &Base, completion: &Completion) -> Option<NextStep> {
-    if !completion.is_stuck(base)
+    // A node that has pruned is never complete, but can hope for more than a bucket's word.
+    let rests_on_bucket = completion
+        .synced()
+        .is_some_and(|synced| synced.as_of.is_some());
+    if !(completion.is_stuck(base) || rests_on_bucket)
         || base.commits.lack_of_room().is_some()
         || base.authority.is_cut_off()
     {
