@@ -1,7 +1,7 @@
 //! An operator who does what the status says, and nothing else (`CMP-210`).
 
 use osier_core::{NodeId, Role};
-use osier_status::NextStep;
+use osier_status::{NextStep, TopicPhase};
 use osier_sync::{Input, Rule};
 
 use super::World;
@@ -43,7 +43,7 @@ impl World {
         }
     }
 
-    /// A node with fewer running providers than its quorum takes the default rule, until its next start.
+    /// A node with fewer running providers than its rule needs takes the default rule, until its next start.
     pub(crate) fn give_up_impossible_quorums(&mut self, core: &Core) {
         for node in &core.nodes {
             let Some(state) = self.state(*node, core.topic) else {
@@ -57,9 +57,13 @@ impl World {
             let voters = trusted
                 .filter_map(|provider| self.index_of(provider.node))
                 .filter(|voter| self.is_up(*voter));
-            if let Rule::Quorum { n, .. } = state.rule
-                && voters.count() < n.get() as usize
-            {
+            let needed = match state.rule {
+                Rule::Quorum { n, .. } => n.get() as usize,
+                // Any step that it names comes first, such as to stop trusting an archive that is gone.
+                Rule::StrictMajority => usize::from(self.lacks_only_a_vote(*node, core.topic)),
+                Rule::StorageFirst | Rule::FirstTrusted => 0,
+            };
+            if voters.count() < needed {
                 let topic = self.topic(core.topic);
                 self.push_input(
                     *node,
@@ -70,6 +74,15 @@ impl World {
                 );
             }
         }
+    }
+
+    /// Whether an archive fails for want of the vote of another archive that is gone for good (`CMP-210`).
+    fn lacks_only_a_vote(&self, node: NodeIndex, topic: usize) -> bool {
+        let has_failed = self
+            .state(node, topic)
+            .is_some_and(|state| state.phase == TopicPhase::Failed && state.role == Role::Archive);
+        let step = self.detail(node, topic).and_then(|detail| detail.next_step);
+        has_failed && step.is_none() && !self.archives_trusted_by(node, topic).is_empty()
     }
 
     /// Shows what each node tells the operator.
