@@ -20,6 +20,17 @@ fn uploaded(count: u64, buckets: u64) -> World {
     world
 }
 
+/// The owner runs and has uploaded more than the joiner keeps.
+fn uploaded_for_replay_node() -> World {
+    let specs = vec![NodeSpec::archive(), NodeSpec::peer(), NodeSpec::replay(5)];
+    let mut world = tuned(specs, |knobs| knobs.buckets = 1);
+    world.start(OWNER);
+    for _ in 0..20 {
+        upload_more(&mut world, 1);
+    }
+    world
+}
+
 fn upload_more(world: &mut World, count: u64) {
     world.publish(OWNER, 0, count);
     world.run_for(SEC);
@@ -252,12 +263,7 @@ fn a_checkpoint_from_the_future_is_refused() {
 /// `CMP-210`.
 #[test]
 fn a_replay_node_that_only_a_bucket_confirms_names_the_archive_to_ask() {
-    let specs = vec![NodeSpec::archive(), NodeSpec::peer(), NodeSpec::replay(5)];
-    let mut world = tuned(specs, |knobs| knobs.buckets = 1);
-    world.start(OWNER);
-    for _ in 0..20 {
-        upload_more(&mut world, 1);
-    }
+    let mut world = uploaded_for_replay_node();
     world.stop(OWNER);
     world.wipe(OWNER);
     world.start(JOINER);
@@ -272,12 +278,7 @@ fn a_replay_node_that_only_a_bucket_confirms_names_the_archive_to_ask() {
 
 #[test]
 fn a_replay_node_prefers_a_reachable_archive_too() {
-    let specs = vec![NodeSpec::archive(), NodeSpec::peer(), NodeSpec::replay(5)];
-    let mut world = tuned(specs, |knobs| knobs.buckets = 1);
-    world.start(OWNER);
-    for _ in 0..20 {
-        upload_more(&mut world, 1);
-    }
+    let mut world = uploaded_for_replay_node();
     world.start(JOINER);
     world.run_for(5 * SEC);
     world.stop(JOINER);
