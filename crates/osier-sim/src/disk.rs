@@ -116,6 +116,16 @@ impl Storage {
         self.backup = Some(self.image.crash(seed));
     }
 
+    /// Whether there is a backup from before the node had this space's roster.
+    pub(crate) fn has_backup_without_roster(&self, space: TopicId) -> bool {
+        self.backup.as_ref().is_some_and(|backup| {
+            // Opening an image writes to it, so this opens a copy.
+            let (store, _) = open(&backup.crash(0), self.store.id(), self.indexing, None);
+            let roster = osier_persist::stored_roster(&store, space);
+            roster.expect("a store opens its own journal").is_none()
+        })
+    }
+
     /// Restores the backup, if there is one, and marks its topics incomplete.
     pub(crate) fn restore(&mut self, id: StoreId, records_loss: bool) -> bool {
         let Some(backup) = self.backup.take() else {

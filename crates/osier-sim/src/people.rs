@@ -253,6 +253,14 @@ impl World {
         self.space.is_some() && !(0..self.nodes_honest()).any(is_left)
     }
 
+    /// A backup from before the space is as good as a wiped disk.
+    pub(crate) fn backup_would_end_space(&self, node: NodeIndex) -> bool {
+        self.has_last_roster(node)
+            && self.nodes[node]
+                .storage
+                .has_backup_without_roster(self.control_topic())
+    }
+
     fn keeping_only(&self, device: NodeIndex) -> RosterCommand {
         request(Change::KeepDevices([self.node_id(device)].into()))
     }

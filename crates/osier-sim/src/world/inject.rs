@@ -76,7 +76,9 @@ impl World {
             }
             Action::Restore { node, span } if self.is_up(node) && !self.calm => {
                 self.stop(node);
-                self.restore(node);
+                if !self.backup_would_end_space(node) {
+                    self.restore(node);
+                }
                 self.plan(self.now + span, Action::Start { node });
             }
             Action::Cut { from, to, span } if !self.calm => {

@@ -35,7 +35,9 @@ impl World {
             Mishap::Quit if self.is_up(node) => self.stop(node),
             Mishap::RollBack { span } if self.is_up(node) => {
                 self.stop(node);
-                self.roll_back(node);
+                if !self.backup_would_end_space(node) {
+                    self.roll_back(node);
+                }
                 self.plan(self.now + span, Action::Start { node });
             }
             Mishap::RestoreFromBucket if self.is_up(node) && self.buckets.contains_key(&node) => {
