@@ -297,7 +297,15 @@ impl Commands {
             _ if command.is_in_doubt => RosterError::Unanswered.into(),
             Some(obstacle) => obstacle.clone(),
             None => {
-                let cause = dial_failure.unwrap_or("it does not answer");
+                let cause = dial_failure.unwrap_or(match command.what {
+                    // The named server may well answer, or be this node.
+                    RosterCommand::Term { .. }
+                        if command.signed.is_none() && command.attempts == 0 =>
+                    {
+                        "no node in reach has the space's roster"
+                    }
+                    _ => "it does not answer",
+                });
                 RosterError::SequencerUnreachable(cause.to_owned()).into()
             }
         };
