@@ -64,7 +64,8 @@ impl Completion {
         // With nobody new to wait for, a report that is due must not be put off (`POL-17`).
         let is_new = |node: &NodeId| {
             let peer = &base.peers[node];
-            base.authority.admits(*node) && peer.session().is_none() && peer.retry_at().is_none()
+            let is_under_way = peer.session().is_some() || base.is_serving_untrusted(*node);
+            base.authority.admits(*node) && !is_under_way && peer.retry_at().is_none()
         };
         if unmet.iter().any(is_new) || no_provider_at(self.waiting_since) <= cx.now {
             self.waiting_since = cx.now;
