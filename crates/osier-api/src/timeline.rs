@@ -34,6 +34,10 @@ pub struct TimelineMessage {
     /// `withheld`.
     #[schema(required = true)]
     pub removed: Option<String>,
+    /// Present if a light node has saved only this placeholder, which counts as `withheld`: the size of its content.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub unsaved_bytes: Option<u32>,
     /// Whether it is dated more than two minutes ahead of the clock.
     pub future: bool,
     /// Whether this node wrote it, and no trusted archive is known to have stored it.
@@ -67,6 +71,8 @@ impl TimelineMessage {
         };
         Self {
             removed: removed.map(str::to_owned),
+            unsaved_bytes: (message.removed == Some(osier::Removal::NotSaved))
+                .then(|| message.entry.header().body_len()),
             hash: shown.hash,
             author: shown.author,
             member: shown.member,

@@ -161,7 +161,7 @@ pub struct ValuesQuery {
     pub subject: String,
     /// Only the values of these members: up to 256 ids of members or their devices, separated by commas.
     pub members: Option<String>,
-    /// Only the newest so many, 0 to 9,999. By default, the members share 10,000 places.
+    /// Only the newest so many, 0 to 9,999. With 10,000, the default, the members share the places.
     pub limit: Option<u32>,
     /// The page that begins at the `older` of the page before.
     pub upto: Option<String>,

@@ -36,7 +36,7 @@ use osier_core::{
 use osier_view::{Mark, MarkRange, Summary};
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::select::trusted;
+pub(crate) use self::select::{headers_before, trusted};
 pub use self::{
     client::ExcerptSession,
     provider::ExcerptProvider,

@@ -36,6 +36,7 @@
 //! | `value`, `unread` | what a store has about a subject, and what has arrived since a read mark |
 //! | `subscription` | following an archive's log, which keeps excerpts current |
 //! | `refresh` | checking and filling a light node's cache, and taking its writes |
+//! | `screen` | what a light node saves beside its cache, to show it offline |
 //! | `offer` | handing a sequencer what is set aside, or what a former one has |
 //! | `roster`, `hosting` | the stream that carries a closed space's roster, and asking a server to keep one |
 //! | `bucket` | the marker in a bucket, and its verification |
@@ -70,6 +71,7 @@ mod refresh;
 mod replay;
 mod roster;
 mod runs;
+mod screen;
 mod session;
 mod slice;
 mod subscription;
@@ -114,8 +116,8 @@ pub use osier_core::StoreId;
 pub use osier_view::{
     CacheEdit, Copies, Demand, Hole, LinkedDevices, LogPage, LogRow, Lsn, Mark, MarkRange,
     MarkTextInvalid, Members, MissingText, Offloaded, Omitted, Outline, OwnBudget, QuarantineEdit,
-    Revoked, RowPage, Source, StorePoint, Summary, Token, Uncached, ValueRow, View, ViewError,
-    cache_coverage, is_message, range_item, tips_of,
+    Revoked, RowPage, ScreenEdit, ScreenPart, Source, StorePoint, Summary, Token, Uncached,
+    ValueRow, View, ViewError, cache_coverage, is_message, range_item, tips_of,
 };
 pub use output::{ClientEnd, CutReason, Ingest, ProviderEnd, SessionOutput, Started};
 pub use peer_address::PeerAddress;
@@ -128,6 +130,10 @@ pub use refresh::{
 pub use replay::{Keep, ReplayNext, ReplayStep, SurveyRequest};
 pub use roster::{RosterOrder, RosterPart, RosterStream};
 pub use runs::RunSession;
+pub use screen::{
+    Fingerprint, ScreenChange, ScreenGoal, ScreenRequest, saved_entries, saved_values,
+    screen_saved_at,
+};
 pub use session::{Interruption, Session};
 pub use slice::{SliceSession, Span};
 pub use subscription::{

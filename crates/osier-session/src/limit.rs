@@ -313,6 +313,24 @@ pub const AUDIT_SPAN_ENTRIES_MAX: u16 = 256;
 /// Entries in all spans of one `Audit`, so that it and its answer fit a frame. More take further ones.
 pub const AUDIT_ENTRIES_MAX: usize = 8_192;
 
+/// The messages of a saved screen (`LGT-19`).
+pub const SCREEN_MESSAGES_MAX: usize = 50;
+
+/// Its views of values. Those that were open longest ago make room.
+pub const SCREEN_VIEWS_MAX: usize = 16;
+
+/// Its bytes, without placeholders. They must fit one frame, and in one batch's number of entries.
+pub const SCREEN_BYTES_MAX: usize = 512 * 1024;
+
+/// More entries than those bytes and its placeholders can hold, since an entry takes over 128.
+pub const SCREEN_ENTRIES_MAX: usize = BATCH_ENTRIES_MAX;
+
+/// A message with a larger body is saved as a placeholder, so that nobody downloads a photo unasked.
+pub const SCREEN_BODY_BYTES_MAX: usize = 64 * 1024;
+
+/// A placeholder has a hash for each item. With more than about forty, the message is left out.
+pub const PLACEHOLDER_BYTES_MAX: usize = 2 * 1024;
+
 /// Notices that wait for room on a subscription's stream. A further ephemeral item is dropped, and any
 /// other notice replaces the last of its kind.
 pub const NOTICES_WAITING_MAX: usize = 64;

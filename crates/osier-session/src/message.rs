@@ -18,6 +18,7 @@ use crate::{
     peer_address::PeerAddress,
     refresh::{ChainSpan, Digest, Receipt, Refresh, RefreshMarker, SpanContent},
     roster::RosterPart,
+    screen::{ScreenChange, ScreenRequest},
     subscription::{Listing, Notice, Update},
     version::{RequestKind, STORE_RETRY_AFTER_MS},
 };
@@ -103,6 +104,10 @@ pub enum Message {
     Offer(Offer),
     /// Provider, before its `QueryEnd`: for each omission in that, the values that are left out.
     Omitted(Vec<Digest>),
+    /// Light node: what its saved screen holds, and should hold.
+    Screen(Box<ScreenRequest>),
+    /// Provider: how that must change.
+    ScreenChange(ScreenChange),
 }
 
 /// A client's request (`SES-2`).

@@ -352,6 +352,8 @@ impl ProviderSession {
             | Message::Offer(_)
             | Message::Omitted(_)
             | Message::Audited(_)
+            | Message::Screen(_)
+            | Message::ScreenChange(_)
             | Message::Failed(_) => Err(self.unexpected(name)),
         }
     }

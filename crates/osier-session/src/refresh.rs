@@ -15,9 +15,13 @@
 //!   |----------------------------------------->|  for each batch
 //!   |                                  Receipt |
 //!   |<-----------------------------------------|
+//!   | Screen                                   |  if the saved screen may be out of date
+//!   |----------------------------------------->|
+//!   |                             ScreenChange |
+//!   |<-----------------------------------------|
 //! ```
 //!
-//! A *delivery* is the last step alone.
+//! A *delivery* has only entries and receipts.
 //!
 //! | module | contents |
 //! | --- | --- |
@@ -42,7 +46,7 @@ use osier_core::{
     Completeness, Domain, Entry, EntryHash, NodeId, Payload, RequestId, Role, Seq, SessionId,
     SetSum, Timestamp, TopicId, Verified,
 };
-use osier_view::{QuarantineEdit, Summary, Uncached};
+use osier_view::{QuarantineEdit, ScreenEdit, Summary, Uncached};
 use serde::{Deserialize, Serialize};
 
 pub use self::{
@@ -52,12 +56,14 @@ pub use self::{
     upload::quarantined_entry,
 };
 pub(crate) use self::{inventory::Matched, upload::Upload};
+use crate::{screen::ScreenGoal, value::ValueQuery};
 
 /// What the engine asks of a [`RefreshClient`].
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub struct RefreshOrder {
     /// `None` for a delivery.
     pub goal: Option<CacheGoal>,
+    pub screen: ScreenGoal,
     /// Whether to fetch the cached entries again, so that older ones precede them in the log.
     pub starts_over: bool,
     /// The first own entry that no archive is known to have.
@@ -175,6 +181,10 @@ pub struct Refreshed {
     pub is_trimmed: bool,
     /// Whether own entries stay below the floor that the next refresh may evict or erase.
     pub has_leftovers: bool,
+    /// `None` if the saved screen stays as it is.
+    pub screen: Option<ScreenEdit>,
+    /// The views that it is for.
+    pub saved_views: Vec<ValueQuery>,
 }
 
 impl Digest {
@@ -182,7 +192,7 @@ impl Digest {
         Self::of_bytes(&[&set.count().to_be_bytes(), set.sum()])
     }
 
-    fn of_bytes(parts: &[&[u8]]) -> Self {
+    pub(crate) fn of_bytes(parts: &[&[u8]]) -> Self {
         let hash = Domain::CacheDigest.hash(parts);
         Self(*hash.first_chunk().expect("a hash is longer"))
     }

@@ -53,7 +53,7 @@ impl RequestKind {
 /// The greatest number that this release knows.
 pub const WIRE_NUMBER_MAX: u16 = RequestKind::Values.number();
 
-/// A refresh may have audits (`LGT-18`). A client names it in the token of its `Hello`.
+/// A refresh may have audits (`LGT-18`), and update a saved screen (`LGT-20`). A client names it in the token of its `Hello`.
 pub const CAPABILITY_AUDIT: u16 = 11;
 
 /// A fetch brings any number of tips (`SES-209`). Only a survey offers it, and is a session of version 3 otherwise.

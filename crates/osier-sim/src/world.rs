@@ -8,7 +8,7 @@
 //! | `link`, `session`, `send`, `receive`, `swarm` | connections, sessions, streams and gossip |
 //! | `lifecycle`, `inject`, `mishap`, `operator` | what happens to nodes, and what people do to them |
 //! | `space`, `task` | a closed space, and the calls that take several steps |
-//! | `announce`, `claim`, `pending`, `relay`, `timeline`, `screen`, `value`, `unread`, `retraction` | feeds the checks |
+//! | `announce`, `claim`, `pending`, `relay`, `timeline`, `screen`, `offline`, `value`, `unread`, `retraction` | feeds the checks |
 //! | `probe`, `meter`, `usage` | shows scenarios and `reach` what has happened |
 //! | `flaw` | deliberate bugs that the checks must find |
 
@@ -29,6 +29,7 @@ mod lifecycle;
 mod link;
 mod meter;
 mod mishap;
+mod offline;
 mod operator;
 mod pending;
 mod probe;

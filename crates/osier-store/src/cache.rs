@@ -2,14 +2,16 @@
 //!
 //! Its tables are those of a topic without a floor that has yet to sync. Two things differ. An archive
 //! has decided which entries count, so write access is not checked here. And its coverage begins
-//! where the row in `cache` says. `kept` decides what outlasts its place in the cache.
+//! where the row in `cache` says. `kept` decides what outlasts its place in the cache, and `screen` holds
+//! what is shown offline of the entries below it.
 
 pub(crate) mod kept;
+pub(crate) mod screen;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{EntryHash, NodeId, Timestamp, TopicId};
-use osier_view::{CacheEdit, Lsn};
+use osier_view::{CacheEdit, Lsn, ScreenEdit};
 
 use crate::{
     acl,
@@ -76,8 +78,12 @@ pub(crate) fn commit(topic: &mut TopicTxn<'_, '_>, batch: &TopicBatch) -> Result
             uncached,
             quarantine,
             own,
+            screen,
         }) => {
             set_floor(topic, *floor)?;
+            if let Some(edit) = screen {
+                screen::replace(topic, edit)?;
+            }
             let leaving = leaving(topic, evicted, batch)?;
             if let Some(me) = batch.spared {
                 kept::keep_own(topic, me, &leaving, *own)?;
@@ -132,6 +138,7 @@ fn end(topic: &mut TopicTxn<'_, '_>, spared: Option<NodeId>) -> Result<Committed
     let was_cache = topic.tables.cache.remove(&key::topic(topic.no))?.is_some();
     topic.stats.cache_floor = None;
     omitted::note_uncached(topic, None)?;
+    screen::replace(topic, &ScreenEdit::default())?;
     match acl::owner(topic.tables, topic.no)? {
         Some(owner) if was_cache => acl::enforce(topic, owner, spared),
         None if was_cache => kept::release_all(topic),

@@ -37,6 +37,7 @@ pub(crate) use self::{
 };
 use crate::{
     acl::quarantine,
+    cache::screen,
     commit::{Stored, topic_txn::TopicTxn},
     error::{Result, StoreError},
     log,
@@ -285,6 +286,7 @@ pub(crate) fn apply_rejected(topic: &mut TopicTxn<'_, '_>, entry: &Entry) -> Res
 fn apply(topic: &mut TopicTxn<'_, '_>, target: EntryHash, signer: NodeId) -> Result<()> {
     let no = topic.no;
     quarantined::apply(topic, target, signer)?;
+    screen::retract(topic, target, signer)?;
     let named = topic.tables.named_by(no, (target, signer))?;
     if named.is_empty() {
         return Ok(());

@@ -188,6 +188,12 @@ tables! {
     settings: Fixed<4> => Blob;
     /// Topic that is a light node's cache to where that begins.
     cache: Fixed<4> => Fixed<9>;
+    /// Such a topic to what its saved screen was chosen for.
+    screen: Fixed<4> => Blob;
+    /// Topic, subject, time and hash to an entry of that screen.
+    screen_entry: Fixed<76> => Blob;
+    /// Topic whose pages in `screen_entry` may have erased text.
+    screen_due: Fixed<4> => ();
     /// Topic to what its log has left out.
     omitted: Fixed<4> => Blob;
     /// Topic, seq and key of a write that is safe to repeat to its result.

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use osier_core::{
-    Cut, Entry, EntryHash, ForkProof, Head, NodeId, OrderKey, Seq, SubjectId, TopicId, WireEntry,
+    Cut, Entry, EntryHash, EntryHeader, ForkProof, Head, NodeId, OrderKey, Seq, SubjectId, TopicId,
+    WireEntry,
 };
 use osier_reconcile::{Item, Storage};
 use osier_view::{
     Hole, LinkedDevices, LogPage, LogRow, Lsn, MissingText, Omitted, Outline, Revoked, RowPage,
-    StorePoint, Summary, ValueRow, View, ViewError,
+    ScreenPart, StorePoint, Summary, ValueRow, View, ViewError,
 };
 use redb::{ReadTransaction, ReadableTable};
 
@@ -131,6 +132,14 @@ impl View for Snapshot {
         self.place(hash)?
             .map(|lsn| view("reading an entry", || self.tables.entry_at(self.no, lsn)))
             .transpose()
+    }
+
+    fn header(&self, hash: &EntryHash) -> Result<Option<EntryHeader>, ViewError> {
+        let Some(lsn) = self.place(hash)? else {
+            return Ok(None);
+        };
+        let (header, _) = view("reading an entry", || self.tables.header_at(self.no, lsn))?;
+        Ok(Some(header))
     }
 
     fn log(&self, after: Lsn, entries_max: usize, bytes_max: usize) -> Result<LogPage, ViewError> {
@@ -420,6 +429,18 @@ impl View for Snapshot {
     fn quarantined_entry(&self, place: &Head) -> Result<Option<WireEntry>, ViewError> {
         view("reading the quarantine", || {
             quarantine::get(&self.tables, self.no, place)
+        })
+    }
+
+    fn screen_outline(&self) -> Result<Option<Vec<u8>>, ViewError> {
+        view("reading the saved screen", || {
+            self.tables.screen_outline(self.no)
+        })
+    }
+
+    fn screen_entries(&self, part: ScreenPart) -> Result<Vec<WireEntry>, ViewError> {
+        view("reading the saved screen", || {
+            self.tables.screen_entries(self.no, part)
         })
     }
 

@@ -19,6 +19,7 @@ mod remove_topic;
 mod restore;
 mod retention;
 mod retraction;
+mod screen;
 mod value;
 mod vector;
 mod wal;

@@ -58,12 +58,13 @@ impl CacheBudget {
     /// The bytes that a refresh may fill. The rest of the share is for what arrives until the next.
     pub(crate) fn share(&self, demand: Demand) -> u64 {
         let for_unread = self.bytes / UNREAD_CACHES_SHARE;
+        let topics = self.topics.len().max(1) as u64;
+        let screen = UNREAD_CACHE_BYTES_MAX.min(for_unread / topics);
         let share = match demand {
-            Demand::Screens => {
-                UNREAD_CACHE_BYTES_MAX.min(for_unread / self.topics.len().max(1) as u64)
-            }
+            Demand::Screens => screen,
+            // Each topic's saved screen may take as much again (`LGT-19`).
             Demand::New | Demand::Recent => {
-                (self.bytes - for_unread) / self.read.len().max(1) as u64
+                (self.bytes - for_unread - topics * screen) / self.read.len().max(1) as u64
             }
         };
         share / (CACHE_GROWTH_SHARE + 1) * CACHE_GROWTH_SHARE

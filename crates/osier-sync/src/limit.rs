@@ -448,8 +448,8 @@ pub const CACHE_GROWTH_SHARE: u64 = 4;
 /// The delay of that refresh, plus up to 100% jitter.
 pub const CACHE_TRIMMED_AFTER: Duration = Duration::from_secs(3);
 
-/// The same if the cache may have the last copy of an entry. A proven window shows that meanwhile.
-pub const LAST_COPY_OFFERED_AFTER: Duration = Duration::from_millis(500);
+/// The same if the cache may have the last copy of an entry, which a proven window shows meanwhile, or a view is not saved yet.
+pub const URGENT_REFRESH_AFTER: Duration = Duration::from_millis(500);
 
 /// Refreshes and deliveries that this node serves at once. Most end within a round trip, and hold a
 /// snapshot and one batch meanwhile. Further ones are refused as overloaded.

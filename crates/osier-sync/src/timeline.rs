@@ -47,6 +47,8 @@ pub struct Wanted {
     /// The own messages that it shows although no excerpt has them, if it wants values. An archive may have
     /// values about them all the same (`VAL-10`).
     pub unfetched: BTreeMap<Mark, ValuesDue>,
+    /// Whether the library has opened it for a step of its own, so that nobody will miss it offline.
+    pub is_lookup: bool,
 }
 
 /// When the archives must have said which values a message has.
@@ -86,6 +88,7 @@ impl Wanted {
             newer: 0,
             grown: 0,
             unfetched: BTreeMap::new(),
+            is_lookup: false,
         }
     }
 

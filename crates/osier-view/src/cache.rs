@@ -3,7 +3,7 @@
 use osier_core::{Coverage, EntryHash, Head, OrderKey, Seq, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use crate::omitted::Uncached;
+use crate::{omitted::Uncached, screen::ScreenEdit};
 
 /// What an application reads of a topic on a light node, and so what its cache holds (`LGT-3`). Each
 /// includes the one before. The variant order is the stored form.
@@ -27,8 +27,9 @@ pub enum CacheEdit {
         /// Removed as by a revocation.
         withdrawn: Vec<EntryHash>,
         uncached: Option<Uncached>,
-        quarantine: QuarantineEdit,
+        quarantine: Box<QuarantineEdit>,
         own: OwnBudget,
+        screen: Option<Box<ScreenEdit>>,
     },
     /// Turns a cache into a replica that has yet to fetch the rest.
     End,

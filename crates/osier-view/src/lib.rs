@@ -11,7 +11,7 @@
 //! | `members` | which devices are one member's |
 //! | `offloaded` | what a store and a bucket exchange about offloaded entries |
 //! | `omitted` | what a replay or light node has left out |
-//! | `cache`, `token` | what sessions have a store keep |
+//! | `cache`, `screen`, `token` | what sessions have a store keep |
 //! | `limit` | the bounds that both sides rely on |
 
 mod cache;
@@ -20,6 +20,7 @@ mod mark;
 mod members;
 mod offloaded;
 mod omitted;
+mod screen;
 mod summary;
 mod token;
 mod view;
@@ -29,6 +30,7 @@ pub use mark::{Mark, MarkRange, MarkTextInvalid, is_message};
 pub use members::{LinkedDevices, Members};
 pub use offloaded::{Copies, LogRow, Offloaded, RowPage};
 pub use omitted::{Omitted, Uncached};
+pub use screen::{ScreenEdit, ScreenPart};
 pub use summary::Summary;
 pub use token::Token;
 pub use view::{

@@ -11,6 +11,10 @@ pub trait Members {
     /// All that the member has had, in any order.
     fn devices(&self, member: MemberId) -> Vec<NodeId>;
 
+    fn has_other_devices(&self, device: NodeId) -> bool {
+        self.devices(self.member(device)).len() > 1
+    }
+
     fn are_one_member(&self, one: NodeId, other: NodeId) -> bool {
         one == other || self.member(one) == self.member(other)
     }

@@ -1,8 +1,8 @@
 //! The read-only store interface that sessions use.
 
 use osier_core::{
-    Cut, Entry, EntryHash, Head, NodeId, OrderKey, Seq, SignedEntry, Slot, StoreId, SubjectId,
-    Timestamp, TopicId, WireEntry,
+    Cut, Entry, EntryHash, EntryHeader, Head, NodeId, OrderKey, Seq, SignedEntry, Slot, StoreId,
+    SubjectId, Timestamp, TopicId, WireEntry,
 };
 use osier_reconcile::{Item, Storage};
 use serde::{Deserialize, Serialize};
@@ -12,6 +12,7 @@ use crate::{
     members::LinkedDevices,
     offloaded::{LogRow, RowPage},
     omitted::Omitted,
+    screen::ScreenPart,
     summary::Summary,
 };
 
@@ -138,6 +139,9 @@ pub trait View: Send {
     /// Reads an entry, some of whose items may have been dropped.
     fn entry(&self, hash: &EntryHash) -> Result<Option<WireEntry>, ViewError>;
 
+    /// Reads an entry's header, and no large item.
+    fn header(&self, hash: &EntryHash) -> Result<Option<EntryHeader>, ViewError>;
+
     /// Reads the log from `after`, within both limits. The first entry may exceed `bytes_max`.
     fn log(&self, after: Lsn, entries_max: usize, bytes_max: usize) -> Result<LogPage, ViewError>;
 
@@ -258,6 +262,15 @@ pub trait View: Send {
 
     fn quarantined_entry(&self, _place: &Head) -> Result<Option<WireEntry>, ViewError> {
         Ok(None)
+    }
+
+    /// What a light node's saved screen was chosen for (`LGT-19`).
+    fn screen_outline(&self) -> Result<Option<Vec<u8>>, ViewError> {
+        Ok(None)
+    }
+
+    fn screen_entries(&self, _part: ScreenPart) -> Result<Vec<WireEntry>, ViewError> {
+        Ok(Vec::new())
     }
 
     /// How many items of a stored entry were dropped for a reason, here or by its sender. Never waits for a bucket.

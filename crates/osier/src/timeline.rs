@@ -16,8 +16,8 @@ use std::{collections::VecDeque, sync::Arc};
 
 use osier_core::{Entry, EntryHash, Verified};
 use osier_session::stored_entry;
+use osier_sync::Wanted;
 pub use osier_sync::{Message, Removal, Unproven};
-use osier_sync::{Scope, Wanted};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
@@ -98,9 +98,8 @@ impl Topic {
             .await
     }
 
-    pub(crate) async fn timeline_without_messages(&self, scope: Scope) -> Result<Timeline> {
-        self.open_timeline(Request::NOTHING, Wanted::without_messages(scope))
-            .await
+    pub(crate) async fn timeline_without_messages(&self, wanted: Wanted) -> Result<Timeline> {
+        self.open_timeline(Request::NOTHING, wanted).await
     }
 
     async fn open_timeline(&self, request: Request, wanted: Wanted) -> Result<Timeline> {
@@ -130,9 +129,12 @@ impl Topic {
         }
         let timeline = self.timeline(Window::around(hash, 0, 1)).await?;
         let update = timeline.loaded().await?;
-        match (update.messages.first(), update.status.unproven) {
+        let mut messages = update.messages.iter();
+        let found = messages.find(|message| message.hash() == hash);
+        match (found, update.status.unproven) {
             (Some(message), _) => Ok(Some(message.entry.clone())),
-            (None, Some(Unproven::NoSuchMessage | Unproven::Offline)) => Ok(None),
+            // A saved screen has given it a place, and it was revoked since.
+            (None, None | Some(Unproven::NoSuchMessage | Unproven::Offline)) => Ok(None),
             (None, _) => Err(Error::EntryOutOfReach(hash)),
         }
     }

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use futures_util::future::join_all;
 use osier_core::{Away, TopicId};
 use osier_session::{ReadMark, UnreadQuery, limit::UNREAD_COUNTED_MAX};
-use osier_sync::{Scope, Unproven};
+use osier_sync::{Scope, Unproven, Wanted};
 
 use crate::{
     error::{Error, Result},
@@ -69,7 +69,7 @@ impl Topic {
         let since = since.clone();
         let scope = Scope::Unread(Arc::new(UnreadQuery { since, limit }));
         let update = self
-            .timeline_without_messages(scope)
+            .timeline_without_messages(Wanted::without_messages(scope))
             .await?
             .loaded()
             .await?;

@@ -94,8 +94,7 @@ impl Topic {
     }
 
     fn has_other_devices(&self) -> Result<bool> {
-        let authors = self.authors()?;
-        Ok(authors.devices(authors.member(self.inner.id())).len() > 1)
+        Ok(self.authors()?.has_other_devices(self.inner.id()))
     }
 
     async fn write_value(

@@ -33,8 +33,7 @@ export function createRow(topic, message, me) {
   const isDate = !Number.isNaN(date.getTime());
   find(".day", HTMLElement, row).textContent = isDate ? DAY.format(date) : "Unknown date";
   find("time", HTMLElement, row).textContent = isDate ? TIME.format(date) : "";
-  const absent = removed ? `This message was ${removed}.` : "This message is not text.";
-  find(".text", HTMLElement, row).textContent = text ?? absent;
+  find(".text", HTMLElement, row).textContent = text ?? whyAbsent(message);
   find(".edited", HTMLElement, row).hidden = !edit;
   const isUndelivered = undelivered || edit?.undelivered;
   find(".pending", HTMLElement, row).hidden = isUndelivered || !(pending || edit?.pending);
@@ -78,4 +77,12 @@ function showReactions(row, topic, { mark, values = [], value_totals }, me) {
     else shown.append(button);
   }
   find(".actions", HTMLElement, row).prepend(...offered);
+}
+
+/** @param {TimelineMessage} message */
+function whyAbsent({ removed, unsaved_bytes }) {
+  if (unsaved_bytes !== undefined) {
+    return `This message (${Math.ceil(unsaved_bytes / 1000)} KB) appears when you are online.`;
+  }
+  return removed ? `This message was ${removed}.` : "This message is not text.";
 }

@@ -37,6 +37,7 @@ export interface RawTimelineMessage {
   items: Item[];
   mark: string;
   removed: Removal | null;
+  unsaved_bytes?: number;
   future: boolean;
   /** Absent if the node is of an earlier release. */
   pending?: boolean;

@@ -44,6 +44,8 @@ export interface TimelineMessage extends TopicMessage {
   pending: boolean;
   /** Present if it stays `pending`, because this node lost write access before an archive had it. */
   undelivered?: boolean;
+  /** The size of its content, if a light node has saved only this placeholder. */
+  unsaved_bytes?: number;
   /** If values were asked for: the newest 200 of its person, as many own ones, and 50 others. */
   values?: Value[];
   /** Present with `values`. */

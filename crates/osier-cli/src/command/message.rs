@@ -34,9 +34,10 @@ pub(crate) fn tail(context: &Context, args: &LogArgs) -> Result {
 fn line(out: Output, message: &TimelineMessage) -> String {
     let time = out.paint(Tone::Faint, osier_api::time(message.time_ms));
     let hash = out.paint(Tone::Faint, &message.hash);
-    let content = match &message.removed {
-        Some(why) => format!("({why})"),
-        None => text::content(&message.items),
+    let content = match (&message.removed, message.unsaved_bytes) {
+        (_, Some(bytes)) => format!("({bytes} bytes, not saved on this node)"),
+        (Some(why), None) => format!("({why})"),
+        (None, None) => text::content(&message.items),
     };
     format!("{time} {hash} {}  {content}", message.author.short())
 }

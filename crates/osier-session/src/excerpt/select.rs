@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
-use osier_core::{Entry, EntryHash, SignedEntry, Verified, WireEntry};
+use osier_core::{Entry, EntryHash, EntryHeader, OrderKey, SignedEntry, Verified, WireEntry};
 use osier_reconcile::{Bound, Item};
 use osier_view::{Mark, View, ViewError, is_message};
 
@@ -51,6 +51,37 @@ pub fn messages_before(
         end = start;
     }
     Ok(selection)
+}
+
+/// Like [`messages_before`], but reads no content, however large.
+pub(crate) fn headers_before(
+    view: &dyn View,
+    mark: Mark,
+    count: usize,
+) -> Result<Vec<(Mark, EntryHeader)>, ViewError> {
+    let mut found: Vec<(Mark, EntryHeader)> = Vec::new();
+    let mut end = rank_at(view, mark.time().as_millis().saturating_add(1))?;
+    let mut step = 0;
+    while found.len() < count && end > 0 {
+        step = (2 * step).clamp(STEP_ENTRIES_MIN, STEP_ENTRIES_MAX);
+        let start = rank_at(view, view.order().at(end.saturating_sub(step))?.time)?;
+        for item in without_values(view, start..end)? {
+            let hash = EntryHash::from_bytes(item.id);
+            let Some(header) = view.header(&hash)? else {
+                continue;
+            };
+            let time = header.time();
+            let place =
+                Mark::from_parts(OrderKey { time, hash }, header.author(), header.seq().get());
+            if header.kind().is_message() && place < mark {
+                let at = found.partition_point(|(other, _)| *other < place);
+                found.insert(at, (place, header));
+                found.drain(..found.len().saturating_sub(count));
+            }
+        }
+        end = start;
+    }
+    Ok(found)
 }
 
 /// The first `count` messages at or after `mark`. Only the first may exceed `bytes_max`.

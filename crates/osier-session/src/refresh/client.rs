@@ -4,7 +4,8 @@
 use std::collections::BTreeSet;
 
 use osier_core::{
-    Checkpoint, EntryHash, Head, Instant, KeyCache, NodeId, Seq, Signed, SignedEntry, authenticate,
+    Checkpoint, EntryHash, Head, Instant, KeyCache, NodeId, Seq, Signed, SignedEntry, Timestamp,
+    authenticate, limit::FUTURE_SLACK_MS,
 };
 use osier_view::{Summary, View, ViewError};
 
@@ -24,6 +25,7 @@ use crate::{
     liveness::Moved,
     message::{Entries, Hello, Message, Mode},
     output::{ClientEnd, CutReason, SessionOutput, Started},
+    screen::{Archive, Question, ScreenGoal, Step},
     session::{Interruption, Session},
     successors::{self, Links},
     version::{CAPABILITY_AUDIT, RequestKind},
@@ -34,6 +36,7 @@ pub struct RefreshClient {
     config: ClientConfig,
     view: Box<dyn View>,
     outbox: Seq,
+    screen: ScreenGoal,
     state: State,
     /// The entries received, and those expected.
     progress: (u64, Option<u64>),
@@ -48,6 +51,7 @@ enum State {
     Auditing(Box<Auditing>),
     /// With what to store afterwards, unless this is a delivery.
     Uploading(Upload, Option<Box<Conclusion>>),
+    AwaitingScreen(Box<Question>, Box<Conclusion>),
     Storing(Box<RefreshMarker>, Matched),
     /// Between two of the others.
     Changing,
@@ -58,7 +62,8 @@ struct Incoming {
     inventory: Inventory,
     marker: RefreshMarker,
     takes_audits: bool,
-    has_checkpoint: bool,
+    /// The time in the provider's checkpoint, once that is here.
+    providers_time: Option<Timestamp>,
     omits_store: bool,
     entries: Vec<SignedEntry>,
     bytes: usize,
@@ -68,6 +73,7 @@ struct Auditing {
     audit: Audit,
     marker: RefreshMarker,
     difference: Difference,
+    archive: Archive,
     omits_store: bool,
 }
 
@@ -75,6 +81,7 @@ struct Conclusion {
     marker: RefreshMarker,
     matched: Matched,
     refreshed: Refreshed,
+    archive: Archive,
     /// The cached entries that the owner has discarded.
     discarded: BTreeSet<EntryHash>,
     /// The offered entries that are outside the new cache.
@@ -93,6 +100,7 @@ impl RefreshClient {
             view: config.source.view(config.topic)?,
             config,
             outbox: order.outbox,
+            screen: order.screen.clone(),
             state: State::Changing,
             progress: (0, None),
             keys: KeyCache::new(),
@@ -135,8 +143,9 @@ impl RefreshClient {
             }
             (State::Receiving(mut incoming), Message::Checkpoints(checkpoints)) => {
                 incoming.omits_store = self.omits_known_store(&checkpoints.own);
+                let own = checkpoints.own.clone().trust_stored();
+                incoming.providers_time = Some(own.map(|own| own.time).unwrap_or_default());
                 self.channel.on_checkpoints(checkpoints)?;
-                incoming.has_checkpoint = true;
                 self.receive(incoming, now)
             }
             (State::Receiving(mut incoming), Message::Entries(batch)) => {
@@ -157,6 +166,12 @@ impl RefreshClient {
             }
             (State::Uploading(upload, conclusion), Message::Receipt(signed)) => {
                 self.on_receipt(upload, conclusion, signed, now)
+            }
+            (State::AwaitingScreen(question, mut conclusion), Message::ScreenChange(change)) => {
+                let edit = question.on_answer(change, self.config.topic, &mut self.keys)?;
+                conclusion.refreshed.screen = Some(edit);
+                self.store(*conclusion);
+                Ok(())
             }
             (_, other) => Err(Fault::unexpected(other.name(), "refreshing a cache")),
         }
@@ -192,7 +207,7 @@ impl RefreshClient {
             inventory,
             marker,
             takes_audits: false,
-            has_checkpoint: false,
+            providers_time: None,
             omits_store: false,
             entries: Vec::new(),
             bytes: 0,
@@ -209,7 +224,7 @@ impl RefreshClient {
         if std::mem::replace(&mut self.progress.0, received) < received {
             self.report_progress();
         }
-        if received < incoming.marker.entries || !incoming.has_checkpoint {
+        if received < incoming.marker.entries || incoming.providers_time.is_none() {
             self.state = State::Receiving(incoming);
             return Ok(());
         }
@@ -238,6 +253,7 @@ impl RefreshClient {
             inventory,
             marker,
             takes_audits,
+            providers_time,
             omits_store,
             ..
         } = *incoming;
@@ -256,10 +272,32 @@ impl RefreshClient {
         if !takes_audits {
             audit.infer_from(&marker);
         }
+        // The horizon lies ahead of the client's clock, which may be slow.
+        let present = providers_time.unwrap_or_default().as_millis();
+        let present = Timestamp::from_millis(present.saturating_add(FUTURE_SLACK_MS));
+        let present = present.max(inventory.request.goal.horizon);
+        let mut outside = marker.summary.set;
+        let mut cached_messages = 0;
+        for listed in &difference.cached {
+            outside.remove(&listed.hash);
+            cached_messages += u64::from(listed.kind.is_message() && listed.time <= present);
+        }
+        let uncached = difference.refreshed.uncached;
+        let archive = Archive {
+            node: self.config.provider,
+            takes_requests: takes_audits,
+            is_complete: marker.completeness.is_complete(),
+            present,
+            floor: marker.floor,
+            outside,
+            has_skipped: uncached.is_some_and(|uncached| uncached.has_skipped),
+            cached_messages,
+        };
         let auditing = Auditing {
             audit,
             marker,
             difference,
+            archive,
             omits_store,
         };
         Ok(self.audit(Box::new(auditing), now)?)
@@ -276,6 +314,7 @@ impl RefreshClient {
             audit,
             marker,
             difference,
+            archive,
             omits_store,
         } = *auditing;
         let findings = audit.findings;
@@ -304,6 +343,7 @@ impl RefreshClient {
                 quarantine: findings.edit,
                 ..difference.refreshed
             },
+            archive,
             discarded: findings.discarded,
             outside,
         };
@@ -350,19 +390,39 @@ impl RefreshClient {
             );
             self.state = State::Uploading(upload, conclusion);
         } else if let Some(conclusion) = conclusion {
-            let Conclusion {
-                marker,
-                matched,
-                refreshed,
-                ..
-            } = *conclusion;
-            self.channel
-                .push(SessionOutput::Refreshed(Box::new(refreshed)));
-            self.state = State::Storing(Box::new(marker), matched);
+            self.update_screen(conclusion, now)?;
         } else {
             self.end(ClientEnd::Delivered);
         }
         Ok(())
+    }
+
+    /// It comes last, so that the provider has this node's retractions by then.
+    fn update_screen(
+        &mut self,
+        mut conclusion: Box<Conclusion>,
+        now: Instant,
+    ) -> Result<(), ViewError> {
+        let (step, views) = self.screen.plan(&*self.view, &conclusion.archive)?;
+        conclusion.refreshed.saved_views = views;
+        match step {
+            Step::Ask(question) => {
+                let request = Box::new(question.request.clone());
+                self.channel.send(Message::Screen(request), now);
+                self.state = State::AwaitingScreen(question, conclusion);
+            }
+            Step::Store(edit) => {
+                conclusion.refreshed.screen = edit;
+                self.store(*conclusion);
+            }
+        }
+        Ok(())
+    }
+
+    fn store(&mut self, conclusion: Conclusion) {
+        self.channel
+            .push(SessionOutput::Refreshed(Box::new(conclusion.refreshed)));
+        self.state = State::Storing(Box::new(conclusion.marker), conclusion.matched);
     }
 
     fn on_receipt(
@@ -466,7 +526,10 @@ impl Session for RefreshClient {
     fn stream_moved(&mut self, bytes: Moved, now: Instant) {
         let is_transferring = matches!(
             self.state,
-            State::Receiving(_) | State::Auditing(_) | State::Uploading(..)
+            State::Receiving(_)
+                | State::Auditing(_)
+                | State::Uploading(..)
+                | State::AwaitingScreen(..)
         );
         let liveness = &mut self.channel.liveness;
         if liveness.on_bytes(bytes, now) && is_transferring && liveness.should_report(now) {

@@ -44,6 +44,8 @@ pub(super) struct Difference {
     /// What the provider lacks or has yet to confirm, in log order.
     pub(super) surplus: Vec<Head>,
     pub(super) doubts: Doubts,
+    /// What the provider has within the new cache.
+    pub(super) cached: Vec<Listed>,
 }
 
 /// The entries outside the cache (`LGT-14`).
@@ -94,10 +96,10 @@ impl Inventory {
         };
         Ok(Self {
             me,
-            order,
             held,
             compared,
             kept_pending: view.quarantined_chain(&me, order.outbox)?,
+            order,
             uncached: view.omitted()?.uncached,
             request,
         })
@@ -158,7 +160,7 @@ impl Inventory {
         let has_changed = outside.stated != self.uncached.unwrap_or(SetSum::EMPTY);
         let doubts = self.doubts(has_changed, &leaving, &surplus);
         received.retain(|entry| !kept.contains(&entry.hash()));
-        let writers: BTreeSet<NodeId> = theirs.into_values().collect();
+        let writers: BTreeSet<NodeId> = theirs.values().map(|listed| listed.author).collect();
         let refreshed = Refreshed {
             floor: marker.floor,
             held: self.held.len() as u64,
@@ -177,12 +179,15 @@ impl Inventory {
             uncached,
             is_trimmed: marker.cached.is_some(),
             has_leftovers,
+            screen: None,
+            saved_views: Vec::new(),
         };
         Some(Difference {
             matched: Matched(()),
             refreshed,
             surplus,
             doubts,
+            cached: theirs.into_values().collect(),
         })
     }
 
@@ -222,7 +227,7 @@ impl Inventory {
     fn outside(
         &self,
         marker: &RefreshMarker,
-        theirs: &BTreeMap<EntryHash, NodeId>,
+        theirs: &BTreeMap<EntryHash, Listed>,
         received: &[Verified<Entry>],
         leaving: &BTreeSet<&EntryHash>,
     ) -> Outside {
@@ -253,7 +258,7 @@ impl Inventory {
         &self,
         listed: &Listed,
         marker: &RefreshMarker,
-        theirs: &BTreeMap<EntryHash, NodeId>,
+        theirs: &BTreeMap<EntryHash, Listed>,
     ) -> bool {
         if listed.is_within(marker.floor) {
             return theirs.contains_key(&listed.hash);
@@ -283,20 +288,19 @@ impl Inventory {
         seq >= self.order.outbox || Some(seq) > marker.own_last
     }
 
-    /// The entries that the marker vouches for, with their authors, if all of them are here.
+    /// The entries that the marker vouches for, if all of them are here.
     fn providers_entries(
         &self,
         marker: &RefreshMarker,
         received: &[Verified<Entry>],
-    ) -> Option<BTreeMap<EntryHash, NodeId>> {
+    ) -> Option<BTreeMap<EntryHash, Listed>> {
         let bounds = &self.request.bounds;
         let equal = self.compared.iter().copied();
         let equal = equal.filter(|listed| !listed.is_among(marker.differing, bounds));
         let mut theirs = BTreeMap::new();
         let mut sum = SetSum::EMPTY;
         for listed in equal.chain(received.iter().map(|entry| Listed::of(entry))) {
-            if listed.is_within(marker.floor) && theirs.insert(listed.hash, listed.author).is_none()
-            {
+            if listed.is_within(marker.floor) && theirs.insert(listed.hash, listed).is_none() {
                 sum.insert(&listed.hash);
             }
         }

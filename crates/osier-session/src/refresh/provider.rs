@@ -21,6 +21,7 @@ use crate::{
     message::{Entries, Hello, Message, Refuse},
     output::{Ingest, ProviderEnd, SessionOutput},
     provider::ProviderConfig,
+    screen,
     session::{Interruption, Session},
     successors,
     transfer::{SendQueue, Tally},
@@ -33,6 +34,7 @@ pub struct RefreshProvider {
     request: RequestId,
     state: State,
     has_sent_successors: bool,
+    has_sent_screen: bool,
     /// Whether the client knows audits. An earlier release could not read `Version`.
     offers_audits: bool,
     channel: Channel,
@@ -56,6 +58,7 @@ impl RefreshProvider {
             request: hello.request,
             state: State::Opened,
             has_sent_successors: false,
+            has_sent_screen: false,
             offers_audits: audit::is_offered_in(hello),
             channel: Channel::new(now),
         })
@@ -77,6 +80,13 @@ impl RefreshProvider {
                 let view = self.config.source.view(self.config.topic)?;
                 self.channel
                     .send(Message::Audited(audit::answer(&*view, &spans)?), now);
+                Ok(())
+            }
+            (State::Listening, Message::Screen(request)) if !self.has_sent_screen => {
+                self.has_sent_screen = true;
+                let view = self.config.source.view(self.config.topic)?;
+                let change = screen::answer(&*view, &request, self.config.client)?;
+                self.channel.send(Message::ScreenChange(change), now);
                 Ok(())
             }
             (State::Opened | State::Listening, Message::Entries(batch)) => self.on_entries(batch),

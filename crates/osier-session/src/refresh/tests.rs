@@ -220,6 +220,8 @@ fn an_honest_refresh_fetches_uploads_and_evicts() {
         }),
         is_trimmed: true,
         has_leftovers: true,
+        screen: None,
+        saved_views: Vec::new(),
     };
     assert_eq!(outcome.result(), expected);
 }

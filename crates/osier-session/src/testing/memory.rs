@@ -311,6 +311,10 @@ impl MemoryView {
 }
 
 impl View for MemoryView {
+    fn header(&self, hash: &EntryHash) -> Result<Option<osier_core::EntryHeader>, ViewError> {
+        Ok(crate::stored_entry(self, hash)?.map(|entry| entry.header().clone()))
+    }
+
     fn summary(&self) -> Summary {
         self.summary
     }

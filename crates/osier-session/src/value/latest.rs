@@ -5,7 +5,7 @@ use osier_reconcile::{Bound, Item};
 use osier_view::{Mark, View, ViewError};
 
 use super::Labelled;
-use crate::{excerpt::stored_entry, limit::FUTURE_ENTRIES_READ_MAX};
+use crate::{excerpt::stored_entry, limit::FUTURE_ENTRIES_READ_MAX, screen::saved_values};
 
 /// The end of a store, as far as one subject and key are concerned.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -17,7 +17,7 @@ pub struct LatestValues {
 }
 
 impl LatestValues {
-    /// Reads one entry or none, unless some are dated beyond `horizon`.
+    /// Reads the subject's saved values, and of the log one entry or none, unless some are dated beyond `horizon`.
     pub fn read(
         view: &dyn View,
         (subject, key): (SubjectId, &str),
@@ -47,13 +47,15 @@ impl LatestValues {
                 true
             })?;
         }
-        let mut marks = Vec::new();
+        let mut values = saved_values(view, subject)?;
         for hash in &hashes {
-            if let Some(value) = stored_entry(view, hash)?.and_then(Labelled::new)
-                && value.label().subject == subject
-                && value.has_key(key)
-            {
-                marks.push(Mark::of(value.entry()));
+            values.extend(stored_entry(view, hash)?.and_then(Labelled::new));
+        }
+        let mut marks = Vec::new();
+        for value in values {
+            let mark = Mark::of(value.entry());
+            if mark.time() >= from && value.label().subject == subject && value.has_key(key) {
+                marks.push(mark);
             }
         }
         Ok(Self { from, marks })

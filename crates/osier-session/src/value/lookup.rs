@@ -124,6 +124,12 @@ impl Lookup {
         self
     }
 
+    #[must_use]
+    pub(crate) fn within(mut self, bytes: usize) -> Self {
+        self.quota.bytes = self.quota.bytes.min(bytes);
+        self
+    }
+
     /// For a client of release 0.3.0, which counts erased content towards the size of an answer that it accepts.
     #[must_use]
     pub(crate) const fn counting_erased_bytes(mut self) -> Self {

@@ -49,6 +49,7 @@ pub(super) fn heal(world: &mut World) {
         world
             .unerased(&core.nodes, core.topic)
             .or_else(|| world.wrong_cache(core))
+            .or_else(|| world.wrong_offline_screen(core))
             .or_else(|| world.unreturned(core))
     });
     // Long enough for a window that is out of date to be noticed.

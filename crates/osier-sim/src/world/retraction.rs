@@ -1,7 +1,7 @@
 //! Retracts messages, and checks that their text leaves every node (`RET-5`, `VAL-5`).
 
 use osier_core::{EntryHash, Kind, Note, Retraction};
-use osier_session::Lsn;
+use osier_session::{Lsn, ScreenPart, saved_entries};
 use osier_sync::{CommandId, Commit};
 
 use super::World;
@@ -70,6 +70,9 @@ impl World {
             log.retain(|_, entry| entry.has_all_text());
             let mut set_aside = read_quarantine(&*self.view(*node, topic));
             set_aside.retain(|_, entry| entry.has_all_text());
+            let saved = saved_entries(&*self.view(*node, topic), ScreenPart::All);
+            let mut saved = saved.expect("memory can be read");
+            saved.retain(|entry| entry.has_all_text());
             let mut archives = self.archives_trusted_by(*node, topic);
             archives.retain(|archive| nodes.contains(archive));
             for archive in archives {
@@ -82,7 +85,7 @@ impl World {
                 let known = set_aside
                     .values()
                     .filter(|entry| view.holds(&entry.hash()).expect("memory can be read"));
-                for entry in log.values().chain(known) {
+                for entry in log.values().chain(known).chain(&saved) {
                     if values.retracts(entry)
                         || view.is_retracted(entry).expect("memory can be read")
                     {

@@ -55,6 +55,7 @@ impl World {
             newer: size,
             grown: 0,
             unfetched: BTreeMap::new(),
+            is_lookup: false,
         };
         self.open_reader(node, topic, wanted)
     }

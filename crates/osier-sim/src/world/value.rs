@@ -6,7 +6,7 @@ use bytes::Bytes;
 use osier_core::{Entry, EntryHash, Kind, NodeId, SubjectId, TopicId, ValueDraft, Verified};
 use osier_session::{
     Labelled, Lsn, Mark, MarkRange, Members, ReadMark, UnreadQuery, ValueQuery, ValueSet,
-    is_message,
+    is_message, saved_values,
 };
 use osier_sync::{
     Composition, Input, Overwrite, Scope, TimelineId, TimelineState, Unproven, Wanted,
@@ -86,6 +86,8 @@ impl World {
     ) -> Option<Mark> {
         let log = read_log(&*self.view(node, topic), Lsn::START);
         let mut seen: Vec<Labelled> = log.into_values().filter_map(Labelled::new).collect();
+        let saved = saved_values(&*self.view(node, topic), subject);
+        seen.extend(saved.expect("memory can be read"));
         for reader in self.readers.values() {
             if (reader.node, reader.topic) == (node, self.topic(topic))
                 && self.is_current(node, reader.epoch)
@@ -128,8 +130,12 @@ impl World {
             ));
         }
         let (me, people) = (self.node_id(node), self.authors_at(node, write.topic));
-        if !write.is_set && people.devices(people.member(me)).len() > 1 {
-            let view = self.open_query(node, write.topic, (write.subject, Some(node)), 100);
+        if !write.is_set && people.has_other_devices(me) {
+            let wanted = Wanted {
+                is_lookup: true,
+                ..self.values_wanted(write.subject, Some(node), 100)
+            };
+            let view = self.open_reader(node, write.topic, wanted);
             self.retract_from_other_devices(node, write, view);
         }
     }
@@ -175,7 +181,7 @@ impl World {
 
     /// Opens a view on the newest values of the list.
     pub fn open_values(&mut self, node: NodeIndex, topic: usize, limit: u32) -> TimelineId {
-        self.open_query(node, topic, (SubjectId::of_name(LIST), None), limit)
+        self.open_reader(node, topic, self.list_wanted(None, limit))
     }
 
     /// The same for only the person whose device `of` is.
@@ -186,7 +192,7 @@ impl World {
         of: NodeIndex,
         limit: u32,
     ) -> TimelineId {
-        self.open_query(node, topic, (SubjectId::of_name(LIST), Some(of)), limit)
+        self.open_reader(node, topic, self.list_wanted(Some(of), limit))
     }
 
     /// Every other view is on one person's values.
@@ -195,24 +201,21 @@ impl World {
         let of = number
             .is_multiple_of(2)
             .then(|| number / 2 % self.nodes_honest());
-        self.open_query(node, topic, (SubjectId::of_name(LIST), of), limit);
+        self.open_reader(node, topic, self.list_wanted(of, limit));
     }
 
-    fn open_query(
-        &mut self,
-        node: NodeIndex,
-        topic: usize,
-        (subject, of): (SubjectId, Option<NodeIndex>),
-        limit: u32,
-    ) -> TimelineId {
+    pub(super) fn list_wanted(&self, of: Option<NodeIndex>, limit: u32) -> Wanted {
+        self.values_wanted(SubjectId::of_name(LIST), of, limit)
+    }
+
+    fn values_wanted(&self, subject: SubjectId, of: Option<NodeIndex>, limit: u32) -> Wanted {
         let query = ValueQuery {
             subject,
             members: of.map(|of| vec![self.node_id(of)]),
             upto: None,
             limit,
         };
-        let wanted = Wanted::without_messages(Scope::Values(Arc::new(query)));
-        self.open_reader(node, topic, wanted)
+        Wanted::without_messages(Scope::Values(Arc::new(query)))
     }
 
     pub fn open_unread(&mut self, node: NodeIndex, topic: usize, since: ReadMark) -> TimelineId {

@@ -25,6 +25,7 @@ mod lost_disk;
 mod lost_server;
 mod marker;
 mod minority;
+mod offline;
 mod outage;
 mod parked;
 mod pending;

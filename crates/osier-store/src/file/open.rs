@@ -167,6 +167,7 @@ impl StoreOptions {
         catch_corruption(|| store.list_missing_text())?;
         catch_corruption(|| store.search_retractions())?;
         catch_corruption(|| store.search_records())?;
+        catch_corruption(|| store.remove_stray_screens())?;
         Ok(store)
     }
 }

@@ -187,6 +187,9 @@ fn clear_rows(tables: &mut Tables<'_>, no: TopicNo, budget: &mut usize) -> Resul
     clear(&mut tables.roster, no, budget)?;
     clear(&mut tables.device, no, budget)?;
     clear(&mut tables.space_note, no, budget)?;
+    clear(&mut tables.screen_entry, no, budget)?;
+    clear(&mut tables.screen_due, no, budget)?;
+    clear(&mut tables.screen, no, budget)?;
     clear(&mut tables.cache, no, budget)?;
     clear(&mut tables.omitted, no, budget)?;
     clear(&mut tables.topic, no, budget)

@@ -46,6 +46,7 @@ impl Store {
     pub fn scrub(&self) -> Result<(), StoreError> {
         self.rebuild_retracted_pages()?;
         self.rebuild_quarantine_pages(DOING)?;
+        self.rebuild_screen_pages(DOING)?;
         let Some(file) = &*self.inner.file.lock() else {
             return Ok(());
         };

@@ -61,7 +61,7 @@ impl Authority {
     }
 
     /// Whether a record removes the content of an entry, which is its target or a value about that.
-    pub(super) fn removes(
+    pub(crate) fn removes(
         self,
         tables: &TableSet<impl Transaction>,
         (target, signer): (EntryHash, NodeId),

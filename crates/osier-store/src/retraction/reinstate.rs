@@ -5,6 +5,7 @@ use osier_core::{EntryHash, NodeId, Retraction, Seq};
 use super::due;
 use crate::{
     acl::quarantine,
+    cache::screen,
     commit::topic_txn::TopicTxn,
     error::Result,
     log::{self, missing_text},
@@ -14,6 +15,7 @@ use crate::{
 /// An entry and the values about it, unless another record removes them too.
 pub(super) fn target(topic: &mut TopicTxn<'_, '_>, target: EntryHash) -> Result<()> {
     let no = topic.no;
+    screen::forget(topic, target)?;
     for lsn in topic.tables.named_by(no, (target, NodeId::NOBODY))? {
         if let Some(stub) = topic.tables.stub_at(no, lsn)? {
             let items: Vec<u16> = stub.gone.into_keys().collect();

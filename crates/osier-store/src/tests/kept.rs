@@ -4,7 +4,7 @@ use osier_core::{
     Entry, Seq, StoreId, Timestamp, TopicId, Verified,
     testing::{Chain, secret, topic},
 };
-use osier_view::{CacheEdit, OwnBudget, QuarantineEdit, View};
+use osier_view::{CacheEdit, OwnBudget, View};
 
 use super::retraction::{assert_clean, is_in_a_file};
 use crate::{Batch, Store, StoreOptions};
@@ -27,11 +27,12 @@ fn pass_through(store: &Store, entries: &[Verified<Entry>], bytes: u64, outbox: 
         evicted: entries.iter().map(|entry| entry.hash()).collect(),
         withdrawn: Vec::new(),
         uncached: None,
-        quarantine: QuarantineEdit::default(),
+        quarantine: Box::default(),
         own: OwnBudget {
             bytes,
             outbox: Seq::new(outbox).unwrap(),
         },
+        screen: None,
     };
     let mut batch = Batch::new();
     batch.edit_cache(topic, edit);

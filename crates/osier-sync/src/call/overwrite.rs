@@ -1,11 +1,11 @@
 //! How a write of a value beats those that its writer has seen, whatever the clocks (`VAL-15`).
 //!
 //! Among one device's values the sequence number decides. Between devices the date does, so a new value is dated after
-//! the others for its key. A cache keeps none of those below its floor, although a view may have shown them. So the floor
-//! stands in for them.
+//! the others for its key. Below its floor, a cache has only those of its saved screen, although a view may have shown more. So
+//! the floor stands in for them, up to the time of the archive that has set it.
 
 use osier_core::{Coverage, NodeId, OrderKey, SubjectId, Timestamp};
-use osier_session::{LatestValues, Mark, Members, Subjects, View, ViewError};
+use osier_session::{LatestValues, Mark, Members, Subjects, View, ViewError, screen_saved_at};
 
 use crate::{limit::CLOCK_CORRECTION_MAX, timeline::horizon};
 
@@ -20,6 +20,8 @@ pub struct Overwrite {
     latest: LatestValues,
     /// The store lacks the values before this date.
     floor: Option<Timestamp>,
+    /// A floor beyond this comes from somebody's wrong clock.
+    saved_at: Option<Timestamp>,
 }
 
 impl Overwrite {
@@ -38,6 +40,7 @@ impl Overwrite {
         Ok(Self {
             subject,
             floor,
+            saved_at: screen_saved_at(view)?,
             key: key.to_owned(),
             latest: LatestValues::read(view, (subject, key), horizon)?,
         })
@@ -72,9 +75,10 @@ impl Overwrite {
         wall: Timestamp,
     ) -> Option<Timestamp> {
         let mut earliest = self.latest.from;
-        let has_other_devices = members.devices(members.member(me)).len() > 1;
-        if has_other_devices || !self.has_implausible_floor(wall) {
-            earliest = earliest.max(self.floor.unwrap_or_default());
+        if let Some(floor) = self.floor
+            && (members.has_other_devices(me) || !self.has_implausible_floor(wall))
+        {
+            earliest = earliest.max(self.saved_at.map_or(floor, |time| time.min(floor)));
         }
         for mark in self.latest.marks.iter().filter(|mark| mark.author() != me) {
             if mark.time() <= latest_plausible(wall) || members.are_one_member(mark.author(), me) {

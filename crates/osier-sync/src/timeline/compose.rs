@@ -11,8 +11,8 @@ use osier_core::{
 };
 use osier_policy::Archived;
 use osier_session::{
-    Anchor, Lookup, Lsn, Mark, MarkRange, Members, ReadMark, Subjects, UnreadCount, UnreadQuery,
-    View, ViewError, is_message, stored_mark, withheld_labels,
+    Anchor, Lookup, Lsn, Mark, MarkRange, Members, ReadMark, ScreenPart, Subjects, UnreadCount,
+    UnreadQuery, View, ViewError, is_message, saved_entries, stored_mark, withheld_labels,
 };
 
 use super::{
@@ -217,7 +217,13 @@ impl Composer {
         for message in &mut composition.live {
             self.flag(message, horizon);
         }
-        composition.place = self.find_place(view)?;
+        // Nothing vouches for these, so a proven window has none of them.
+        let mut saved = Vec::new();
+        if composition.unproven.is_some() && !self.is_subscribed {
+            let entries = saved_entries(view, ScreenPart::Messages)?;
+            saved.extend(entries.into_iter().map(Message::saved));
+        }
+        composition.place = self.find_place(view, &saved)?;
         let anchor = match (self.wanted.anchor, composition.place) {
             (None, _) => horizon,
             (Some(_), Some(place)) => {
@@ -231,7 +237,7 @@ impl Composer {
             }
         };
         let stored = self.read_store(view, anchor, news)?;
-        self.select(&stored, anchor, bounds, composition);
+        self.select((&stored, &saved), anchor, bounds, composition);
         self.stored = Some(stored);
         for message in &mut composition.messages {
             self.flag(message, horizon);
@@ -324,6 +330,7 @@ impl Composer {
             authors: &self.authors,
             revoked: &self.revoked,
             is_subscribed: self.is_subscribed,
+            shows_saved: composition.unproven.is_some() && !self.is_subscribed,
         };
         let mut composed = stored.compose(&lookups, &sources)?.into_iter();
         self.stored_values = stored;
@@ -485,14 +492,19 @@ impl Composer {
         MarkRange::ALL
     }
 
-    fn find_place(&mut self, view: &dyn View) -> Result<Option<Mark>, ViewError> {
+    fn find_place(
+        &mut self,
+        view: &dyn View,
+        saved: &[Message],
+    ) -> Result<Option<Mark>, ViewError> {
         if self.place.is_none() {
             self.place = match self.wanted.anchor {
                 None => None,
                 Some(Anchor::At(mark)) => Some(mark),
                 Some(Anchor::Message(hash)) => {
-                    let stored = stored_mark(view, &hash)?;
-                    stored.or_else(|| find(&mut self.fetched, hash).map(|found| found.mark))
+                    let mut others = self.fetched.values().chain(saved);
+                    let other = others.find(|message| message.hash() == hash);
+                    stored_mark(view, &hash)?.or(other.map(|found| found.mark))
                 }
             };
         }
@@ -544,7 +556,7 @@ impl Composer {
     /// Takes the messages nearest to the anchor, within `bounds`.
     fn select(
         &mut self,
-        stored: &Stored,
+        (stored, saved): (&Stored, &[Message]),
         anchor: Mark,
         bounds: MarkRange,
         composition: &mut Composition,
@@ -560,7 +572,7 @@ impl Composer {
             .filter(|message| self.shows_stored(message))
             .map(|message| (message.mark, message))
             .collect();
-        for message in self.fetched.values() {
+        for message in self.fetched.values().chain(saved) {
             merge(&mut all, message);
         }
         let mut messages: Vec<&Message> = all.into_values().collect();
@@ -639,10 +651,11 @@ fn read_live(view: &dyn View, news: &News) -> Result<Vec<Message>, ViewError> {
 /// light node may never get the record of a retraction, and learns of it from an archive's excerpt.
 fn merge<M: Borrow<Message>>(messages: &mut BTreeMap<Mark, M>, new: M) {
     let rank = |message: &Message| match message.removed {
-        Some(Removal::Withheld) => 0,
-        None => 1,
-        Some(Removal::Dropped(_)) => 2,
-        Some(Removal::Retracted) => 3,
+        Some(Removal::NotSaved) => 0,
+        Some(Removal::Withheld) => 1,
+        None => 2,
+        Some(Removal::Dropped(_)) => 3,
+        Some(Removal::Retracted) => 4,
     };
     let mark = new.borrow().mark;
     let known = messages.get(&mark);

@@ -43,6 +43,9 @@ pub enum Removal {
     Dropped(DropReason),
     /// It arrived without its content, and nothing here explains why. Or an admin has yet to decide about its retraction.
     Withheld,
+    /// A light node has saved only this placeholder, and no archive has sent the content since. The entry's
+    /// header has its size.
+    NotSaved,
 }
 
 /// Why a window is not proven.
@@ -97,6 +100,15 @@ impl Message {
             values: Values::default(),
             entry,
         }
+    }
+
+    /// A message of the saved screen, which an archive has chosen (`LGT-19`).
+    pub(super) fn saved(entry: Verified<Entry>) -> Self {
+        let mut message = Self::new(entry, true);
+        if message.removed == Some(Removal::Withheld) {
+            message.removed = Some(Removal::NotSaved);
+        }
+        message
     }
 
     /// Drops the content of a copy that was made before its retraction arrived.

@@ -1,10 +1,12 @@
 //! Puts a subject's stored and fetched values together (`VAL-9`).
 
-use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
+use std::{borrow::Cow, cmp::Reverse, collections::BTreeMap, sync::Arc};
 
 use osier_core::{Entry, Label, NodeId, Retraction, Seq, SubjectId};
 use osier_policy::Archived;
-use osier_session::{Labelled, Lookup, Lsn, Mark, Members, Subjects, ValueSet, View, ViewError};
+use osier_session::{
+    Labelled, Lookup, Lsn, Mark, Members, Subjects, ValueSet, View, ViewError, saved_values,
+};
 
 use super::{
     RevokedWriters,
@@ -22,6 +24,8 @@ pub(super) struct Sources<'a> {
     pub(super) revoked: &'a RevokedWriters,
     /// Whether the archives decide which values count, so that the store supplies only pending ones.
     pub(super) is_subscribed: bool,
+    /// Whether the saved screen counts as stored (`LGT-19`).
+    pub(super) shows_saved: bool,
 }
 
 /// What is known of this node's own entries.
@@ -81,7 +85,7 @@ impl StoredValues {
                 Some((known, stored)) if known == local => stored,
                 _ => local.read(sources.view, sources.authors)?,
             };
-            let set = combine(lookup, &stored, sources)?;
+            let set = combine(lookup, &*with_saved(lookup, &stored, sources)?, sources)?;
             composed.push(show(&set, sources));
             self.sets.insert(lookup.subject, (local, stored));
         }
@@ -105,6 +109,22 @@ impl StoredValues {
             Ok(())
         })
     }
+}
+
+fn with_saved<'a>(
+    lookup: &Lookup,
+    stored: &'a ValueSet,
+    sources: &Sources<'_>,
+) -> Result<Cow<'a, ValueSet>, ViewError> {
+    let mut set = Cow::Borrowed(stored);
+    if sources.shows_saved {
+        for value in saved_values(sources.view, lookup.subject)? {
+            if lookup.admits(value.entry().signer(), sources.authors) {
+                set.to_mut().merge(value);
+            }
+        }
+    }
+    Ok(set)
 }
 
 /// Takes each slot's latest entry among all sources, and chooses among them as a provider does.

@@ -5,6 +5,7 @@
 mod cache;
 pub(super) mod outbox;
 pub(super) mod replica;
+mod saved_views;
 mod sources;
 pub(super) mod split;
 mod swarm;

@@ -17,7 +17,7 @@ use std::{
 
 use osier_core::{Duration, Instant, NodeId, SetSum, StoreId};
 use osier_policy::{Outcome, no_provider_at};
-use osier_session::{LogPrefix, Lsn, Mark, MarkRange, Subjects};
+use osier_session::{LogPrefix, Lsn, Mark, MarkRange, Subjects, ValueQuery};
 
 use crate::{
     authors::Authors,
@@ -75,6 +75,13 @@ pub(crate) struct Timeline {
 impl Timeline {
     fn was_proven(&self) -> bool {
         self.reported.as_ref().is_some_and(is_proven)
+    }
+
+    fn shown_view(&self) -> Option<&ValueQuery> {
+        match &self.wanted.scope {
+            Scope::Values(query) if !self.wanted.is_lookup => Some(query),
+            _ => None,
+        }
     }
 
     fn evidence(&self) -> impl Iterator<Item = &RangeEvidence> {
@@ -217,6 +224,14 @@ impl Timelines {
         }
     }
 
+    fn tell_base(&self, base: &mut Base) {
+        base.set_screens(self.screens());
+        if let Some(light) = base.mode.light_mut() {
+            let views = self.open.values().filter_map(Timeline::shown_view);
+            light.cache.note_open_views(views);
+        }
+    }
+
     /// Opens or resizes a timeline, or closes it.
     pub(super) fn set(
         &mut self,
@@ -230,7 +245,7 @@ impl Timelines {
             if let Some(mut timeline) = self.open.remove(&id) {
                 timeline.cancel_requests(cx);
             }
-            return base.set_screens(self.screens());
+            return self.tell_base(base);
         };
         // The first timeline can make an announcement worth asking about.
         if self.open.is_empty() {
@@ -250,7 +265,7 @@ impl Timelines {
             timeline.unfetched_since.insert(*mark, since);
         }
         timeline.wanted = wanted;
-        base.set_screens(self.screens());
+        self.tell_base(base);
         links::hasten_redials(base, completion, cx);
     }
 
@@ -477,6 +492,7 @@ mod tests {
             newer: 0,
             grown: 0,
             unfetched: BTreeMap::new(),
+            is_lookup: false,
         };
         timelines.set(
             &mut base,

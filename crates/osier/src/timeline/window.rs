@@ -73,6 +73,7 @@ impl Window {
             newer: self.newer,
             grown: 0,
             unfetched: BTreeMap::new(),
+            is_lookup: false,
         }
     }
 }

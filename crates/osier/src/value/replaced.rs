@@ -40,7 +40,7 @@ impl Topic {
         let (device, authors) = (entry.header().author(), self.authors()?);
         let mut replaced = self.inner.replacements.replaced_by(entry.hash());
         if let Some(label) = Label::of(entry)
-            && authors.devices(authors.member(device)).len() > 1
+            && authors.has_other_devices(device)
         {
             let view = self.values_of_member(label.subject, device).await?;
             let values = view.loaded().await?.values;

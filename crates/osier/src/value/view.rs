@@ -7,7 +7,7 @@ use osier_session::{
     Mark, ValueQuery,
     limit::{QUERY_MEMBERS_MAX, SUBJECT_VALUES},
 };
-use osier_sync::{Scope, Unproven, Values};
+use osier_sync::{Scope, Unproven, Values, Wanted};
 
 use super::Subject;
 use crate::{
@@ -134,7 +134,9 @@ impl Topic {
     /// # Errors
     /// If the selection is beyond its limits, and as for [`Topic::timeline`].
     pub async fn values(&self, selection: impl Into<Selection>) -> Result<ValueView> {
-        self.open_values(selection.into().into_query()?).await
+        let scope = Scope::Values(Arc::new(selection.into().into_query()?));
+        let wanted = Wanted::without_messages(scope);
+        Ok(ValueView(self.timeline_without_messages(wanted).await?))
     }
 
     pub(super) async fn values_of_member(
@@ -148,12 +150,11 @@ impl Topic {
             upto: None,
             limit: SUBJECT_VALUES.values,
         };
-        self.open_values(query).await
-    }
-
-    async fn open_values(&self, query: ValueQuery) -> Result<ValueView> {
-        let scope = Scope::Values(Arc::new(query));
-        Ok(ValueView(self.timeline_without_messages(scope).await?))
+        let wanted = Wanted {
+            is_lookup: true,
+            ..Wanted::without_messages(Scope::Values(Arc::new(query)))
+        };
+        Ok(ValueView(self.timeline_without_messages(wanted).await?))
     }
 }
 

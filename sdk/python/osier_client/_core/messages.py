@@ -132,6 +132,8 @@ class TimelineMessage(TopicMessage):
     values: tuple[Value, ...] = ()
     """If asked for: the newest 200 of its person, as many own ones, and 50 of all others."""
     value_totals: ValueTotals | None = None
+    unsaved_bytes: int | None = None
+    """The size of its content, if a light node has saved only this placeholder."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -192,6 +194,7 @@ def parse_timeline_message(data: Mapping[str, Any]) -> TimelineMessage:
         undelivered=data.get("undelivered", False),
         values=tuple(parse_value(value) for value in data.get("values", ())),
         value_totals=None if totals is None else parse_fields(ValueTotals, totals),
+        unsaved_bytes=data.get("unsaved_bytes"),
     )
 
 

@@ -4,7 +4,7 @@ use osier_core::{Checkpoint, Currency, StateHash, StoreId, Tips, Version};
 
 use super::*;
 use crate::{
-    CAPABILITY_AUDIT, Checkpoints, Evidence, PeerAddress, RequestKind, SessionOutput,
+    CAPABILITY_AUDIT, Checkpoints, Evidence, PeerAddress, RequestKind, ScreenGoal, SessionOutput,
     testing::MemorySource,
 };
 
@@ -86,6 +86,7 @@ impl Case {
             pair,
             order: RefreshOrder {
                 goal: Some(goal),
+                screen: ScreenGoal::default(),
                 starts_over: false,
                 outbox: Seq::FIRST,
                 may_write: true,
@@ -121,7 +122,8 @@ impl Case {
     ) -> Outcome {
         let mut tamper = Some(tamper);
         let mut outcome = Outcome::default();
-        let mut client = RefreshClient::new(self.pair.client_config(), self.order, NOW).unwrap();
+        let mut client =
+            RefreshClient::new(self.pair.client_config(), self.order.clone(), NOW).unwrap();
         let mut provider = None;
         self.drain(&mut client, &mut outcome);
         while !outcome.unsent.is_empty() {

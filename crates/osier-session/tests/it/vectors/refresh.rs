@@ -99,3 +99,24 @@ pub(super) fn audit_messages() -> Vec<Value> {
         ),
     ]
 }
+
+/// LGT-20.
+pub(super) fn screen_messages() -> Vec<Value> {
+    let request = kind(39)
+        .field("floor", varint(1_700_000_002_000))
+        .field("horizon", varint(1_700_000_600_000))
+        .field("messages", [50])
+        .field("bytes", varint(524_288))
+        .field("one view", [1])
+        .field("subject", [0x5b; 32])
+        .field("of all members", [0])
+        .field("the first page", [0])
+        .field("limit", varint(10_000))
+        .field("one entry is held", [1])
+        .field("fingerprint", [0xf1; 8]);
+    let change = kind(40)
+        .field("one is dropped", [1])
+        .field("its place", [0])
+        .field("none is added", [0]);
+    vec![vector("Screen", &request), vector("ScreenChange", &change)]
+}

@@ -37,6 +37,7 @@ pub(super) fn deliver_outbox(base: &mut Base, history: &History, cx: &mut Contex
     if cx.now < outbox.due() {
         return cx.wake_at(TopicTimer::Delivery, outbox.due());
     }
+    let first = order.outbox;
     let key = base.open(
         archive,
         Request::Delivery(Box::new(order)),
@@ -44,7 +45,7 @@ pub(super) fn deliver_outbox(base: &mut Base, history: &History, cx: &mut Contex
         cx,
     );
     if let Some(light) = base.mode.light_mut() {
-        light.outbox.begin(key, order.outbox, upto);
+        light.outbox.begin(key, first, upto);
     }
 }
 

@@ -120,8 +120,11 @@ pub(crate) fn on_refreshed(
         evicted,
         uncached,
         quarantine,
+        screen,
+        saved_views,
         ..
     } = refreshed;
+    light.cache.views.note_saved(saved_views);
     if !entries.is_empty() {
         // The other providers may lack them.
         light.cache.forget_matches();
@@ -129,7 +132,8 @@ pub(crate) fn on_refreshed(
     let keeps_shape =
         light.cache.is_stored() && cache_coverage(floor) == base.commits.held().summary.coverage;
     let keeps_entries = entries.is_empty() && evicted.is_empty() && withdrawn.is_empty();
-    if keeps_shape && keeps_entries && uncached.is_none() && !quarantine.changes_quarantine() {
+    let keeps_rest = uncached.is_none() && !quarantine.changes_quarantine() && screen.is_none();
+    if keeps_shape && keeps_entries && keeps_rest {
         return sessions::on_stored(base, (node, key), 0, Ok(Vec::new()), cx);
     }
     if cache_coverage(floor).floor() < base.commits.held().summary.coverage.floor() {
@@ -148,11 +152,12 @@ pub(crate) fn on_refreshed(
         evicted,
         withdrawn,
         uncached,
-        quarantine,
+        quarantine: Box::new(quarantine),
         own: OwnBudget {
             bytes: cx.budget.own_bytes(),
             outbox: follow::delivery_order(base, &completion.history).outbox,
         },
+        screen: screen.map(Box::new),
     };
     completion
         .history

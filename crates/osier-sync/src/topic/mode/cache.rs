@@ -1,20 +1,20 @@
 //! What a cache should hold, and when it needs a refresh: once it has outgrown that (`LGT-3`, `LGT-4`), or may have the last copy
-//! of an entry (`LGT-7`).
+//! of an entry (`LGT-7`), or a view is not saved yet (`LGT-19`).
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{Entry, EntryHash, Instant, NodeId, SetSum, Verified};
 use osier_policy::AccessList;
-use osier_session::{CacheGoal, CacheSize, Demand, Digest};
+use osier_session::{CacheGoal, CacheSize, Demand, Digest, ScreenGoal, ValueQuery};
 
-use super::sources::Sources;
+use super::{saved_views::SavedViews, sources::Sources};
 use crate::{
     budget::CacheBudget,
     context::Context,
     input::LightSetup,
     limit::{
-        CACHE_GROWTH_SHARE, CACHE_SCREEN, CACHE_TRIMMED_AFTER, LAST_COPY_OFFERED_AFTER,
-        SMALL_TOPIC_CONTROLS_MAX,
+        CACHE_GROWTH_SHARE, CACHE_SCREEN, CACHE_TRIMMED_AFTER, SMALL_TOPIC_CONTROLS_MAX,
+        URGENT_REFRESH_AFTER,
     },
     output::ControlRecord,
     schedule::TopicTimer,
@@ -44,6 +44,7 @@ pub(crate) struct Cache {
     pub(super) share: u64,
     leftovers: Leftovers,
     pub(crate) sources: Sources,
+    pub(crate) views: SavedViews,
     /// Whether the last trim was against a provider that lacked some of the cache.
     was_trim_partial: bool,
     refresh_at: Option<Instant>,
@@ -73,6 +74,7 @@ impl Cache {
             share: 0,
             leftovers: Leftovers::None,
             sources: Sources::default(),
+            views: SavedViews::default(),
             was_trim_partial: false,
             refresh_at: None,
         }
@@ -122,6 +124,28 @@ impl Cache {
         goal
     }
 
+    pub(crate) fn screen_goal(&self, budget: &CacheBudget) -> ScreenGoal {
+        ScreenGoal {
+            messages: self.entries.min(CACHE_SCREEN.entries),
+            bytes: budget.share(Demand::Screens),
+            views: self.views.shown().to_vec(),
+        }
+    }
+
+    /// Has a refresh save a new view soon, since the node may go offline at any time.
+    pub(crate) fn note_open_views<'a>(&mut self, open: impl Iterator<Item = &'a ValueQuery>) {
+        let was_urgent = self.is_urgent();
+        self.views.note_open(open);
+        if self.is_urgent() && !was_urgent {
+            // `is_refresh_due` sets a shorter delay.
+            self.refresh_at = None;
+        }
+    }
+
+    fn is_urgent(&self) -> bool {
+        self.sources.may_have_last_copy() || self.views.has_unsaved()
+    }
+
     /// While providers differ, the cache may have entries of another that this one lacks and should be given (`LGT-7`).
     fn match_with(&self, provider: NodeId) -> Option<&SetSum> {
         let set = self.matched.get(&provider)?;
@@ -139,9 +163,9 @@ impl Cache {
         now: Instant,
     ) {
         self.matched.retain(|node, _| !is_lost(node));
-        let was_urgent = self.sources.may_have_last_copy();
+        let was_urgent = self.is_urgent();
         self.sources.forget_lost(heir, is_lost, now);
-        if self.sources.may_have_last_copy() && !was_urgent {
+        if self.is_urgent() && !was_urgent {
             // `is_refresh_due` sets a shorter delay.
             self.refresh_at = None;
         }
@@ -202,14 +226,14 @@ impl Cache {
 
     /// Whether to refresh now. The delay lets readers catch up, and spreads the members' requests.
     pub(crate) fn is_refresh_due(&mut self, cx: &mut Context<'_>) -> bool {
-        if !self.needs_refresh(cx.budget) {
+        if !self.needs_refresh(cx.budget) && !self.views.has_unsaved() {
             self.refresh_at = None;
             return false;
         }
         let is_due = self.refresh_at.take_if(|at| *at <= cx.now).is_some();
         if self.refresh_at.is_none() {
-            let delay = if self.sources.may_have_last_copy() {
-                LAST_COPY_OFFERED_AFTER
+            let delay = if self.is_urgent() {
+                URGENT_REFRESH_AFTER
             } else {
                 CACHE_TRIMMED_AFTER
             };

@@ -1,7 +1,7 @@
 //! A light node's session is a refresh, which a subscription continues (`LGT-7`).
 
 use osier_core::{Instant, NodeId, Seq};
-use osier_session::{LogPrefix, RefreshOrder};
+use osier_session::{LogPrefix, RefreshOrder, ScreenGoal};
 
 use crate::{
     context::Context,
@@ -19,6 +19,7 @@ use crate::{
 pub(crate) fn delivery_order(base: &Base, history: &History) -> RefreshOrder {
     RefreshOrder {
         goal: None,
+        screen: ScreenGoal::default(),
         starts_over: false,
         outbox: history.ledger().archived().first_pending(Seq::FIRST),
         may_write: base.authority.write_denial(base.me).is_none(),
@@ -46,6 +47,7 @@ pub(super) fn refresh_order(
     });
     Some(Box::new(RefreshOrder {
         goal: Some(cache.goal(provider, is_vouched_for, cx)),
+        screen: cache.screen_goal(cx.budget),
         starts_over: cache.starts_over(),
         ..delivery_order(base, history)
     }))
