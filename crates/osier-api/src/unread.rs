@@ -5,7 +5,11 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::{Away, Hex, hex, view_code::ViewCode, wording::timeline as wording};
+use crate::{
+    Away, Hex, hex,
+    view_code::ViewCode,
+    wording::{end_user, timeline as wording},
+};
 
 /// The messages of others that have arrived in a topic since a read mark, without the retracted ones.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
@@ -36,13 +40,13 @@ pub struct Unread {
 }
 
 impl Unread {
-    pub fn new(topic: &osier::Topic, unread: &osier::Unread) -> Self {
+    pub fn new(topic: osier::TopicId, name: &str, unread: &osier::Unread) -> Self {
         let reason = |unproven| wording::reason(unproven, wording::MESSAGES);
         let code = ViewCode::of(unread.unproven.as_ref());
         Self {
             code: code.as_str().to_owned(),
-            topic: hex(topic.id()),
-            name: topic.name().to_owned(),
+            topic: hex(topic),
+            name: name.to_owned(),
             count: unread.count,
             has_more: unread.has_more,
             by_date: unread.is_by_date,
@@ -59,11 +63,82 @@ pub struct UnreadTopics {
     pub topics: Vec<Unread>,
 }
 
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct UnreadStatus {
+    /// The state, for programs, such as `proven`, `loading` or `unreachable`. Treat an unknown one like `unconfirmed`.
+    pub code: String,
+    /// Whether every topic's count is.
+    pub proven: bool,
+    /// Whether the node is still asking.
+    pub loading: bool,
+    /// Why a count is not proven.
+    #[schema(required = true)]
+    pub reason: Option<String>,
+    /// One line for an app's users. Its wording may change.
+    pub text: String,
+    /// The same for an operator, with node ids and causes.
+    pub details: String,
+}
+
+impl UnreadStatus {
+    pub fn new(unproven: Option<&osier::Unproven>) -> Self {
+        let code = ViewCode::of(unproven);
+        let reason = unproven.map(|unproven| wording::reason(unproven, wording::MESSAGES));
+        let text = end_user::unread_text(code);
+        Self {
+            code: code.as_str().to_owned(),
+            proven: code == ViewCode::Proven,
+            loading: code == ViewCode::Loading,
+            details: reason.clone().unwrap_or_else(|| text.clone()),
+            reason,
+            text,
+        }
+    }
+}
+
+/// A message of the stream of a space's unread counts.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[serde(tag = "type", rename_all = "snake_case")]
+pub enum UnreadEvent {
+    /// The changes since the last one.
+    Unread {
+        /// Insert these, or replace the count of the same topic.
+        put: Vec<Unread>,
+        /// These topics have left the space.
+        drop: Vec<Hex>,
+        status: UnreadStatus,
+    },
+    /// The stream cannot go on. Always last.
+    Broken { error: String },
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(deny_unknown_fields)]
+pub struct LiveUnreadQuery {
+    /// Where to stop counting in each topic, up to 10,000. Default: 1,000.
+    pub limit: Option<u32>,
+}
+
+/// How far a person has read a topic.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct MarkRead {
+    /// That of a timeline or a page of this topic.
+    pub read_mark: String,
+}
+
+/// How far a topic has been read in all.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct MarkedRead {
+    pub read_mark: String,
+}
+
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub struct UnreadQuery {
-    /// The `read_mark` of a timeline or a page. Default: the start.
+    /// The `read_mark` of a timeline or a page. Default: the saved one, or else the start.
     pub since: Option<String>,
     /// Where to stop counting, up to 10,000. Default: 1,000.
     pub limit: Option<u32>,
@@ -73,7 +148,7 @@ pub struct UnreadQuery {
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReadMarks {
-    /// A `read_mark` for each topic id. A topic without one is counted from its start.
+    /// A `read_mark` for each topic id. A topic without one is counted from its saved one, or else from its start.
     #[serde(default)]
     pub marks: BTreeMap<String, String>,
     /// Where to stop counting in each topic, up to 10,000. Default: 1,000.

@@ -75,6 +75,8 @@ pub fn routes() -> Routes {
         [value::stream]
         [unread::in_topic]
         [unread::in_space]
+        [unread::stream]
+        [unread::mark_read]
         [trust::list]
         [trust::add, trust::show, trust::remove]
         [grant::grant, grant::revoke]

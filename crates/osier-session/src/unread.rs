@@ -80,6 +80,27 @@ impl ReadMark {
         !self.positions.is_empty()
     }
 
+    /// How far both together have read (`VAL-16`). The earlier one's position in another log is of no use, since it would
+    /// count what the later one has shown.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn merge(&self, other: &Self) -> Self {
+        if !other.has_position() && other.time <= Self::by_date(self.time).time {
+            return self.clone();
+        }
+        let time = self.time.max(other.time);
+        let mut positions: Vec<(StoreId, Lsn)> = Vec::new();
+        for mark in [other, self].into_iter().filter(|mark| mark.time == time) {
+            for &(log, position) in &mark.positions {
+                if positions.iter().all(|(known, _)| *known != log) {
+                    let known = [self, other].map(|mark| mark.position_in(Some(log)));
+                    positions.push((log, known.into_iter().flatten().fold(position, Lsn::max)));
+                }
+            }
+        }
+        Self::new(time, positions)
+    }
+
     fn position_in(&self, store: Option<StoreId>) -> Option<Lsn> {
         if *self == Self::START {
             return Some(Lsn::START);
@@ -274,6 +295,33 @@ mod tests {
     use crate::testing::{MemorySource, without_text};
 
     const STORE: StoreId = StoreId::from_bytes([7; 16]);
+
+    /// `VAL-16`.
+    #[test]
+    fn a_merged_mark_is_behind_neither_and_counts_nothing_that_either_has_shown() {
+        let mark = |time_ms, positions: &[(u8, u64)]| {
+            let positions = positions
+                .iter()
+                .map(|(log, position)| (StoreId::from_bytes([*log; 16]), Lsn::new(*position)));
+            ReadMark::new(Timestamp::from_millis(time_ms), positions.collect())
+        };
+        let saved = mark(50, &[(1, 9)]);
+        let empty_screen = ReadMark::by_date(Timestamp::default());
+        for (new, expected) in [
+            (empty_screen.clone(), saved.clone()),
+            (mark(40, &[(1, 7), (2, 3)]), saved.clone()),
+            // The newest message was revoked.
+            (mark(40, &[(1, 11)]), mark(50, &[(1, 11)])),
+            (mark(50, &[(2, 3)]), mark(50, &[(2, 3), (1, 9)])),
+            (mark(60, &[(2, 3)]), mark(60, &[(2, 3)])),
+            // It was read offline.
+            (mark(60, &[]), mark(60, &[])),
+        ] {
+            assert_eq!(saved.merge(&new), expected);
+        }
+        assert_eq!(ReadMark::START.merge(&empty_screen), ReadMark::START);
+        assert_eq!(ReadMark::START.merge(&saved), saved);
+    }
 
     /// Node 1 has read the first message. Since then have come a back-dated message, a new one, its own, one
     /// without text, and a reaction.

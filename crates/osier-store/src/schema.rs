@@ -186,6 +186,8 @@ tables! {
     records_searched: Fixed<4> => Fixed<8>;
     /// Topic to its local settings.
     settings: Fixed<4> => Blob;
+    /// Topic to how far this node's user has read it.
+    read_mark: Fixed<4> => Blob;
     /// Topic that is a light node's cache to where that begins.
     cache: Fixed<4> => Fixed<9>;
     /// Such a topic to what its saved screen was chosen for.

@@ -3,6 +3,7 @@
 //! | module | purpose |
 //! | --- | --- |
 //! | `settings` | local settings beside the record |
+//! | `read_mark` | how far the user has read |
 //! | `token` | resume tokens |
 //! | `trust` | the trust list |
 //! | `control` | the records of control entries |
@@ -12,6 +13,7 @@
 pub(crate) mod control;
 pub(crate) mod leftover;
 pub(crate) mod note;
+mod read_mark;
 pub(crate) mod roster;
 pub(crate) mod settings;
 pub(crate) mod token;

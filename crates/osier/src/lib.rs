@@ -189,7 +189,7 @@ pub use self::{
         GrantScope, Halt, IncompleteTopic, Invite, LostChange, Member, MemberRole, Membership,
         Roster, RosterTopic, RosterWatch, SetAside, Space, SpaceCompletion, SpaceCursor,
         SpaceEvent, SpaceMember, SpaceMessage, SpaceMessageWatch, SpaceState, SpaceUpdate,
-        SpaceWatch,
+        SpaceWatch, UnreadTopic, UnreadUpdate, UnreadWatch,
     },
     stream::Watch,
     timeline::{

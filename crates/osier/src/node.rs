@@ -3,6 +3,7 @@
 mod membership;
 
 use std::{
+    collections::BTreeMap,
     net::SocketAddr,
     path::Path,
     sync::{Arc, Weak},
@@ -56,6 +57,8 @@ pub(crate) struct Inner {
     topic_changes: watch::Sender<u64>,
     /// Tells the timelines of text that was erased without an entry or a record.
     pub(crate) discards: watch::Sender<()>,
+    /// How often each topic's read mark has moved since the start.
+    pub(crate) read_marks: watch::Sender<BTreeMap<TopicId, u64>>,
     pub(crate) labels: LabelCache,
     pub(crate) replacements: Arc<ShownReplacements>,
     pub(crate) problems: Problems,
@@ -113,6 +116,7 @@ impl Osier {
             node: OnceCell::new(),
             topic_changes: watch::Sender::default(),
             discards: watch::Sender::default(),
+            read_marks: watch::Sender::default(),
             labels: LabelCache::default(),
             replacements: Arc::default(),
             problems,

@@ -9,6 +9,7 @@ mod grants;
 mod membership;
 mod messages;
 mod naming;
+mod unread;
 mod watch;
 
 use std::{
@@ -31,6 +32,7 @@ use osier_roster::Appearance;
 use osier_runtime::{NodeError, is_space};
 use osier_status::CommandError;
 use osier_task::AbortHandle;
+pub use unread::{UnreadTopic, UnreadUpdate, UnreadWatch};
 pub use watch::{SpaceEvent, SpaceMember, SpaceState, SpaceWatch};
 
 use self::completion::{Observed, PENDING, history_in};

@@ -1,4 +1,4 @@
-//! Unread counts (`VAL-12`).
+//! Unread counts (`VAL-12`), and the read marks that the node keeps (`VAL-16`).
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -9,12 +9,13 @@ use osier_sync::{Scope, Unproven, Wanted};
 
 use crate::{
     error::{Error, Result},
+    page::blocking,
     space::Space,
     topic::Topic,
 };
 
 /// Topics that are counted at once. An archive serves a few more requests than this to one node.
-const TOPICS_AT_ONCE: usize = 32;
+pub(crate) const TOPICS_AT_ONCE: usize = 32;
 
 /// The messages of others that have arrived since a [`ReadMark`], without the retracted ones. In a closed
 /// space, those of this member's other devices do not count either.
@@ -61,11 +62,7 @@ impl Topic {
     /// # Errors
     /// If `limit` exceeds 10,000, and as for [`Topic::timeline`].
     pub async fn unread(&self, since: &ReadMark, limit: u32) -> Result<Unread> {
-        if limit > UNREAD_COUNTED_MAX {
-            return Err(Error::invalid(format!(
-                "at most {UNREAD_COUNTED_MAX} unread messages are counted, not {limit}"
-            )));
-        }
+        check_limit(limit)?;
         let since = since.clone();
         let scope = Scope::Unread(Arc::new(UnreadQuery { since, limit }));
         let update = self
@@ -81,11 +78,50 @@ impl Topic {
             away: update.status.away,
         })
     }
+
+    /// Saves that the person has read up to `mark`, and returns how far that is in all. The saved mark never moves back, so
+    /// pass any [`read_mark`](crate::TimelineUpdate::read_mark) of this topic that was seen, also on another device.
+    ///
+    /// # Errors
+    /// If the store cannot be written.
+    pub async fn mark_read(&self, mark: &ReadMark) -> Result<ReadMark> {
+        let _turn = self.inner.lock_topic(self.id()).await;
+        let saved = self.read_mark().await?;
+        let merged = saved.merge(mark);
+        if merged != saved {
+            let (store, id, row) = (self.inner.store()?, self.id(), merged.to_string());
+            blocking(move || Ok(store.set_read_mark(id, row.as_bytes())?)).await?;
+            let marks = &self.inner.read_marks;
+            marks.send_modify(|moves| *moves.entry(id).or_default() += 1);
+        }
+        Ok(merged)
+    }
+
+    /// What [`Topic::mark_read`] has saved, or else [`ReadMark::START`].
+    ///
+    /// # Errors
+    /// If the store cannot be read.
+    pub async fn read_mark(&self) -> Result<ReadMark> {
+        let (store, id) = (self.inner.store()?, self.id());
+        let row = blocking(move || Ok(store.read_mark(id)?)).await?;
+        // One that cannot be read counts as none, because the next mark replaces it.
+        let mark = row.and_then(|row| str::from_utf8(&row).ok()?.parse().ok());
+        Ok(mark.unwrap_or_default())
+    }
+}
+
+pub(crate) fn check_limit(limit: u32) -> Result<()> {
+    if limit > UNREAD_COUNTED_MAX {
+        return Err(Error::invalid(format!(
+            "at most {UNREAD_COUNTED_MAX} unread messages are counted, not {limit}"
+        )));
+    }
+    Ok(())
 }
 
 impl Space {
     /// Like [`Topic::unread`], for all listed topics that this node has joined. One without a mark is counted
-    /// from its start. Marks of other topics, such as one that has left the list, are ignored.
+    /// from its [saved one](Topic::read_mark). Marks of other topics, such as one that has left the list, are ignored.
     ///
     /// # Errors
     /// As [`Topic::unread`].
@@ -94,12 +130,15 @@ impl Space {
         marks: &BTreeMap<TopicId, ReadMark>,
         limit: u32,
     ) -> Result<Vec<(Topic, Unread)>> {
-        let start = ReadMark::START;
         let mut counted = Vec::new();
         for topics in self.joined_topics()?.chunks(TOPICS_AT_ONCE) {
             let mut counting = Vec::new();
             for topic in topics {
-                counting.push(topic.unread(marks.get(&topic.id()).unwrap_or(&start), limit));
+                let since = match marks.get(&topic.id()) {
+                    Some(mark) => mark.clone(),
+                    None => topic.read_mark().await?,
+                };
+                counting.push(async move { topic.unread(&since, limit).await });
             }
             for (topic, unread) in topics.iter().zip(join_all(counting).await) {
                 counted.push((topic.clone(), unread?));

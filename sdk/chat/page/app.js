@@ -8,7 +8,7 @@ import { offerLinks } from "./links.js";
 import { showMembers } from "./members.js";
 import { showAuthor, showNames } from "./names.js";
 import { showTyping } from "./typing.js";
-import { UnreadCounts } from "./unread.js";
+import { markRead, showBadges } from "./unread.js";
 
 /** @import { NodeState, SpaceHandle, TopicHandle } from "osier-client" */
 
@@ -21,8 +21,7 @@ const buttons = new Map();
 /** @type {{ topic: TopicHandle, leave: AbortController } | undefined} */
 let current;
 
-/** @type {UnreadCounts | undefined} */
-let unread;
+let drawBadges = () => {};
 
 let hasAskedToPersist = false;
 let hasFailed = false;
@@ -47,11 +46,10 @@ async function main() {
   }
 
   find("#space", HTMLElement).textContent = space.name;
-  unread = new UnreadCounts(space, buttons, node.id);
+  drawBadges = showBadges(space, buttons);
   listChannels(space, me);
   for await (const event of space.follow()) {
     if (event.type === "state") listChannels(space, me);
-    if (!("topic" in event) || event.topic !== current?.topic.id) unread.refresh();
   }
 }
 
@@ -93,6 +91,7 @@ function listChannels(space, me) {
  */
 function openChannel(topic, me) {
   for (const [id, button] of buttons) button.ariaCurrent = String(id === topic.id);
+  drawBadges();
   find("#channel", HTMLElement).textContent = `# ${topic.name}`;
   input.placeholder = `Message #${topic.name}`;
   if (current?.topic.id === topic.id) return;
@@ -107,7 +106,7 @@ function openChannel(topic, me) {
   const { signal } = current.leave;
   signal.addEventListener("abort", () => timeline.close());
   showHistory(topic, timeline, me, signal);
-  unread?.markRead(topic, timeline);
+  markRead(topic, timeline, signal);
   showTyping(topic, timeline, me, signal).catch(showProblem);
 }
 

@@ -9,6 +9,7 @@ from ._blocking.replay import Replay
 from ._blocking.space import SpaceHandle
 from ._blocking.timeline import Timeline
 from ._blocking.topic import TopicHandle
+from ._blocking.unread import UnreadCounts
 from ._blocking.values import Values
 from ._core.error import OsierError
 from ._core.events import Disconnected, EphemeralEvent, RosterEvent, Space, SpaceEvent
@@ -24,6 +25,7 @@ from ._core.messages import (
     texts,
 )
 from ._core.replay import ReplayStatus
+from ._core.unread import UnreadSnapshot, UnreadStatus
 from ._core.values import ValuesSnapshot, ValueStatus
 from ._core.window import Snapshot, TimelineStatus
 from .schema import (
@@ -69,6 +71,9 @@ __all__ = [
     "TopicHandle",
     "TopicMessage",
     "Unread",
+    "UnreadCounts",
+    "UnreadSnapshot",
+    "UnreadStatus",
     "Value",
     "ValueStatus",
     "ValueTotals",

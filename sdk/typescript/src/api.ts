@@ -121,6 +121,29 @@ export interface Unread {
   reason_code?: string;
 }
 
+/** What is known about the unread counts of all topics. */
+export interface UnreadStatus {
+  /** The state, such as `"proven"` or `"unreachable"`. */
+  code: string;
+  /** Whether every topic's count is. */
+  proven: boolean;
+  /** Whether the node is still asking. */
+  loading: boolean;
+  /** Why a count is not proven. */
+  reason: string | null;
+  /** One line for your users. */
+  text: string;
+  /** The same for an operator, with node ids and causes. */
+  details: string;
+}
+
+export interface UnreadUpdate {
+  type: "unread";
+  put: Unread[];
+  drop: string[];
+  status: UnreadStatus;
+}
+
 export interface TimelineStatus {
   /** The state, such as `"proven"` or `"unreachable"`. A node of release 0.3.0 sends none. */
   code?: string;

@@ -21,6 +21,7 @@ export type {
   TimelineStatus,
   Topic,
   Unread,
+  UnreadStatus,
   ValueStatus,
   ValueTotals,
   Writing,
@@ -52,4 +53,5 @@ export type {
   TopicHandle,
   UnreadOptions,
 } from "./topic.js";
+export type { UnreadCounts, UnreadCountsView } from "./unread.js";
 export type { SetOptions, Values, ValuesOptions, ValuesView } from "./values.js";

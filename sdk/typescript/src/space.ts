@@ -31,6 +31,7 @@ import { sleep } from "./sleep.js";
 import { wellFormed, withoutLineEnd } from "./text.js";
 import { type CreateTopicOptions, TopicHandle, type UnreadOptions } from "./topic.js";
 import { escapeValue, spacePath, type Transport, topicPath } from "./transport.js";
+import { UnreadCounts } from "./unread.js";
 import { type Change, send } from "./write.js";
 
 /** The pause between two looks at a space that is being joined. */
@@ -154,14 +155,22 @@ export class SpaceHandle extends Handle {
 
   /**
    * Counts the unread messages of all topics, without downloading them. `marks` has a timeline's
-   * `read_mark` by topic id. A topic without one is counted from its start.
+   * `read_mark` by topic id. A topic without one is counted from what `markRead` has saved.
    */
-  async unread(marks: Record<string, string>, { limit }: UnreadOptions = {}): Promise<Unread[]> {
+  async unread(
+    marks: Record<string, string> = {},
+    { limit }: UnreadOptions = {},
+  ): Promise<Unread[]> {
     const path = `${this.#path}/unread`;
     type Counted = { topics: Unread[] };
     // Unlike other requests of its method it changes nothing, so a lost reply leaves no doubt.
     const change: Change = { method: "POST", path, body: { marks, limit }, isRepeatable: true };
     return (await send<Counted>(this.#transport, change)).topics;
+  }
+
+  /** Opens a live view on those counts, from what `markRead` has saved. */
+  unreadCounts(options: UnreadOptions = {}): UnreadCounts {
+    return new UnreadCounts(this.#transport, this.id, options);
   }
 
   /** The ticket with which others join. It opens all topics for good, unless the space is closed. */

@@ -20,7 +20,7 @@ export interface TimelineView {
   status: TimelineStatus;
   /** The new messages to notify of. Each is in one view only, and may be outside the window. */
   live: readonly TimelineMessage[];
-  /** Save it once the person has seen this window, for `unread`. Absent before the first update. */
+  /** For `markRead`, once the person has seen this window. Absent before the first update. */
   read_mark?: string;
 }
 

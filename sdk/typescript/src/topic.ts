@@ -44,6 +44,7 @@ import { wellFormed } from "./text.js";
 import { Timeline, type TimelineOptions } from "./timeline.js";
 import { escapeValue, type Transport, topicPath, withQuery } from "./transport.js";
 import { type SetOptions, setValue, Values, type ValuesOptions } from "./values.js";
+import { type Change, send } from "./write.js";
 
 export interface CreateTopicOptions {
   /** With `"granted"`, only the owner and the nodes that it grants may write. */
@@ -80,7 +81,7 @@ export interface Page {
   /** Oldest first. */
   messages: TimelineMessage[];
   status: TimelineStatus;
-  /** Save it once the person has seen this page, for `unread`. */
+  /** Pass it to `markRead` once the person has seen this page. */
   read_mark?: string;
 }
 
@@ -151,7 +152,17 @@ export class TopicHandle extends Handle {
     return new Values(this.#transport, this.id, subject, options);
   }
 
-  /** Counts the messages that have arrived since a timeline's `read_mark`, or else from the start. */
+  /**
+   * Saves that the person has seen a window of this topic, given its `read_mark`. Returns how far
+   * they have read in all, which never moves back.
+   */
+  async markRead(mark: string): Promise<string> {
+    const [path, body] = [`${this.#path}/read`, { read_mark: mark }];
+    const change: Change = { method: "POST", path, body, isRepeatable: true };
+    return (await send<{ read_mark: string }>(this.#transport, change)).read_mark;
+  }
+
+  /** Counts the messages that have arrived since a `read_mark`, or else since the saved one. */
   unread(since?: string | null, { limit }: UnreadOptions = {}): Promise<Unread> {
     const path = withQuery(`${this.#path}/unread`, { since: since ?? undefined, limit });
     return this.#transport.request("GET", path);

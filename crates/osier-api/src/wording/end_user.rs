@@ -1,4 +1,4 @@
-//! The line that an app shows about a timeline or about values.
+//! The line that an app shows about a timeline, values or unread counts.
 //!
 //! Its readers know no node ids and no terms of the protocol. To them, an archive is a server.
 
@@ -38,6 +38,17 @@ pub(crate) fn values_text(update: &ValueUpdate) -> String {
         state,
         update.is_proven() && !update.away.is_empty(),
         withheld,
+    )
+}
+
+pub(crate) fn unread_text(code: ViewCode) -> String {
+    if matches!(code, ViewCode::ByDate | ViewCode::StoppedEarly) {
+        return "Some unread counts are estimates.".to_owned();
+    }
+    state(
+        code,
+        "The unread counts are up to date.",
+        "The unread counts may be out of date",
     )
 }
 

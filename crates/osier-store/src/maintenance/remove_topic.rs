@@ -183,6 +183,7 @@ fn clear_rows(tables: &mut Tables<'_>, no: TopicNo, budget: &mut usize) -> Resul
     clear(&mut tables.value_order, no, budget)?;
     clear(&mut tables.records_searched, no, budget)?;
     clear(&mut tables.settings, no, budget)?;
+    clear(&mut tables.read_mark, no, budget)?;
     clear(&mut tables.write_key, no, budget)?;
     clear(&mut tables.roster, no, budget)?;
     clear(&mut tables.device, no, budget)?;

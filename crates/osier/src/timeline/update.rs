@@ -22,7 +22,7 @@ pub struct TimelineUpdate {
     pub place: Option<Mark>,
     /// The number of pages that have been asked for and that this update reflects.
     pub revision: u64,
-    /// Save it once the person has seen this window, for [`Topic::unread`](crate::Topic::unread).
+    /// Pass it to [`Topic::mark_read`](crate::Topic::mark_read) once the person has seen this window.
     pub read_mark: ReadMark,
     /// What a timeline without messages has found.
     pub(crate) values: Values,

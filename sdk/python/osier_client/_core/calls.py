@@ -16,7 +16,7 @@ from .queue import NODE_LANE, Write
 from .steps import Request, Steps, path
 from .text import well_formed, without_line_end
 from .window import Snapshot, parse_status
-from .write import Change, Publication
+from .write import Change, Publication, send
 
 Collection: TypeAlias = Literal["topics", "spaces"]
 JoinRole: TypeAlias = Literal["archive", "replay", "peer", "light"]
@@ -138,6 +138,12 @@ def set_value(
 def unread(topic: str, since: str | None, limit: int | None) -> Steps[Unread]:
     counted = yield Request("GET", path("topics", topic, "unread", since=since, limit=limit))
     return parse_fields(Unread, counted)
+
+
+def mark_read(topic: str, mark: str) -> Steps[str]:
+    request = Request("POST", path("topics", topic, "read"), {"read_mark": mark})
+    marked = yield from send(Change(request, is_repeatable=True))
+    return str(marked["read_mark"])
 
 
 def retract(topic: str, hash: str) -> Write:

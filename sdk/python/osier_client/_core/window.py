@@ -61,7 +61,7 @@ class Snapshot:
     status: TimelineStatus
     live: tuple[TimelineMessage, ...] = ()
     read_mark: str | None = None
-    """Save it once the person has seen this window, for `unread`."""
+    """Pass it to `mark_read` once the person has seen this window."""
 
 
 class Page(NamedTuple):

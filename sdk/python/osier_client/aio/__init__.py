@@ -5,6 +5,7 @@ from ._replay import Replay
 from ._space import SpaceHandle
 from ._timeline import Timeline
 from ._topic import TopicHandle
+from ._unread import UnreadCounts
 from ._values import Values
 
-__all__ = ["Osier", "Replay", "SpaceHandle", "Timeline", "TopicHandle", "Values"]
+__all__ = ["Osier", "Replay", "SpaceHandle", "Timeline", "TopicHandle", "UnreadCounts", "Values"]

@@ -9,9 +9,11 @@ from .._core.events import RosterEvent, Space, SpaceEvent
 from .._core.messages import Unread
 from .._core.roster_calls import AssignedRole
 from .._core.streams import RosterStream, SpaceStream
+from .._core.unread import UnreadState
 from ..schema import Roster, SetAside, Writing
 from ._topic import TopicHandle
 from ._transport import Transport
+from ._unread import UnreadCounts
 
 
 class SpaceHandle:
@@ -77,9 +79,15 @@ class SpaceHandle:
         """
         return self._transport.follow(SpaceStream(self.id, messages, after))
 
-    async def unread(self, marks: Mapping[str, str], *, limit: int | None = None) -> list[Unread]:
+    async def unread(
+        self, marks: Mapping[str, str] | None = None, *, limit: int | None = None
+    ) -> list[Unread]:
         """Like `TopicHandle.unread`, for all topics. `marks` has a `read_mark` by topic id."""
-        return await self._transport.run(space_calls.unread(self.id, marks, limit))
+        return await self._transport.run(space_calls.unread(self.id, marks or {}, limit))
+
+    async def unread_counts(self, *, limit: int | None = None) -> UnreadCounts:
+        """Opens a live view on those counts, from what `TopicHandle.mark_read` has saved."""
+        return await UnreadCounts(self._transport, UnreadState(self.id, limit))._open()
 
     async def ticket(self) -> str:
         """Whoever has the ticket can join and read all topics, unless the space is closed."""

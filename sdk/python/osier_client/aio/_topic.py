@@ -100,8 +100,15 @@ class TopicHandle:
         state = ValuesState(self.id, subject, members, limit, upto)
         return await Values(self._transport, state)._open()
 
+    async def mark_read(self, mark: str) -> str:
+        """Saves that the person has seen a snapshot of this topic, given its `read_mark`.
+
+        Returns how far they have read in all, which never moves back.
+        """
+        return await self._transport.run(calls.mark_read(self.id, mark))
+
     async def unread(self, since: str | None = None, *, limit: int | None = None) -> Unread:
-        """Counts the messages that have arrived since a snapshot's `read_mark`, or else all.
+        """Counts the messages that have arrived since a `read_mark`, or else since the saved one.
 
         It stops at `limit`, which is 1,000 by default and at most 10,000.
         """

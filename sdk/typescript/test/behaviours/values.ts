@@ -1,7 +1,7 @@
 // An app keeps its state in values.
 
 import assert from "node:assert/strict";
-import type { Value } from "osier-client";
+import type { Unread, Value } from "osier-client";
 import { numbers, until } from "../wait.js";
 import type { Remote } from "./subject.js";
 import { type Cases, client, newName, outcomes, ownTopic } from "./support.js";
@@ -18,6 +18,14 @@ async function untilShown(view: Remote, expected: string[]): Promise<Remote> {
     return shown?.status.proven && String(pairs(shown.values)) === String(expected);
   });
   return shown;
+}
+
+async function untilCounted(view: Remote, expected: string[]): Promise<void> {
+  await until(`the counts are ${expected}`, async () => {
+    const { topics, status } = await view.loaded();
+    const counts = topics.map(({ name, count }: Unread) => `${name}=${count}`);
+    return status.proven && String(counts.sort()) === String(expected);
+  });
 }
 
 export const VALUES: Cases = {
@@ -71,6 +79,39 @@ export const VALUES: Cases = {
     assert.deepEqual([status.code, person, own], ["proven", space.me, true]);
     assert.deepEqual([values[0].person, values[0].author === author], [person, false]);
     await timeline.close();
+  },
+
+  async "a space's unread counts follow its messages, its list and the marks"(t, subject) {
+    const owner = await subject.owner(t);
+    const space = await owner.createSpace(newName(), { closed: true });
+    const general = await space.createTopic("general");
+    await owner.publish(general.id, ...numbers(1, 1500));
+    const node = await client(t, subject);
+    const joined = await node.joinSpace(await space.invite(), { role: "light" });
+    const topic = await joined.topic("general");
+    const counts = await joined.unreadCounts({ limit: 99 });
+    await untilCounted(counts, ["general=99"]);
+
+    const first = (await topic.messages()).read_mark;
+    await topic.markRead(first);
+    await untilCounted(counts, ["general=0"]);
+    await topic.publish("my own");
+    const { hash } = await general.publish("one");
+    await general.publish("two");
+    await untilCounted(counts, ["general=2"]);
+    await general.retract(hash);
+    const ideas = await space.createTopic("ideas");
+    await ideas.publish("an idea");
+    await space.renameTopic(general.id, "square");
+    await untilCounted(counts, ["ideas=1", "square=1"]);
+
+    const latest = await topic.markRead((await topic.messages()).read_mark);
+    assert.equal(await topic.markRead(first), latest);
+    await space.removeTopic(ideas.id);
+    await untilCounted(counts, ["square=0"]);
+    assert.equal((await topic.unread()).count, 0);
+    await counts.close();
+    assert.deepEqual(await outcomes([topic.markRead("nonsense")]), ["invalid_input"]);
   },
 
   async "a light node gets old profiles, edits, threads and unread counts"(t, subject) {

@@ -241,6 +241,30 @@ async fn a_stream_of_values_is_described() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_read_mark_and_a_stream_of_unread_counts_are_described() {
+    let rig = with_lobby().await;
+    let description = Description::of(&rig);
+    let schema = |method, route, media| {
+        &description.operation(method, route)["responses"]["200"]["content"][media]["schema"]
+    };
+    let page = rig.json("/v1/topics/lobby/messages");
+    let body = json!({ "read_mark": page["read_mark"] }).to_string();
+    let (_, marked) = rig.post("/v1/topics/lobby/read", "application/json", body.as_bytes());
+    assert_eq!(marked["read_mark"], page["read_mark"]);
+    let described = schema("post", "/v1/topics/{t}/read", "application/json");
+    description.validate("a saved read mark", described, &marked);
+
+    rig.post("/v1/spaces", "application/json", br#"{"name": "club"}"#);
+    let [(_, first)] = &rig.messages("/v1/spaces/club/unread/live", None, 1)[..] else {
+        panic!("one message was asked for");
+    };
+    assert_eq!(first["type"], "unread");
+    let described = schema("get", "/v1/spaces/{s}/unread/live", "text/event-stream");
+    description.validate("a stream of unread counts", described, first);
+    rig.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_copy_of_the_store_is_described() {
     let rig = with_lobby().await;
     let dir = tempfile::tempdir().unwrap();

@@ -258,6 +258,8 @@ pub(super) const APART: &[(&str, &str)] = &[
     ("delete", "/v1/relay/groups/{id}"),
     ("get", "/v1/topics/{t}/timeline"),
     ("get", "/v1/topics/{t}/values/live"),
+    ("get", "/v1/spaces/{s}/unread/live"),
+    ("post", "/v1/topics/{t}/read"),
     ("post", "/v1/timelines/{id}/older"),
     ("post", "/v1/timelines/{id}/newer"),
     ("get", "/v1/topics/{t}/messages"),
