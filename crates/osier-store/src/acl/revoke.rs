@@ -18,7 +18,7 @@ use crate::{
         ReadTables, key,
         key::TopicNo,
         row::{Fork, HeadRow, Tip},
-        table::{Scan, remove_range},
+        table::{Scan, remove_each},
     },
 };
 
@@ -99,7 +99,7 @@ pub(crate) fn rebuild_author(
     let (author, tables) = topic.author(id)?;
     let number = author.row.number;
     let old_tips: BTreeSet<Tip> = tables.tips(no, &author.row)?.collect::<Result<_>>()?;
-    remove_range(&mut tables.tip, key::prefix((no, number)))?;
+    remove_each(&mut tables.tip, key::prefix((no, number)))?;
     // Saving the author lists it again if a fork remains.
     fork::set(tables, no, &id, false)?;
 

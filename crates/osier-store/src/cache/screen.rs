@@ -24,7 +24,7 @@ use crate::{
         codec::fixed,
         key,
         key::TopicNo,
-        table::{Scan, remove_range},
+        table::{Scan, remove_each},
     },
     store::Store,
 };
@@ -90,7 +90,7 @@ impl Store {
                 txn.tables.meta.insert(scrub::UNSCRUBBED, [].as_slice())?;
                 txn.tables.screen_due.insert(&key::topic(no), ())?;
                 txn.tables.screen.remove(&key::topic(no))?;
-                remove_range(&mut txn.tables.screen_entry, key::prefix(no))
+                remove_each(&mut txn.tables.screen_entry, key::prefix(no))
             })?;
         }
         Ok(())

@@ -17,7 +17,7 @@ use crate::{
         key,
         key::TopicNo,
         row::HeadRow,
-        table::{Scan, remove_range},
+        table::{Scan, remove_each},
     },
 };
 
@@ -159,7 +159,7 @@ pub(crate) fn rebuild(topic: &mut TopicTxn<'_, '_>) -> Result<()> {
         authors.push(AuthorTips { author, tips });
     }
     let leaves: Vec<Leaf> = authors.iter().map(Leaf::of).collect();
-    remove_range(&mut topic.tables.frontier, key::prefix(topic.no))?;
+    remove_each(&mut topic.tables.frontier, key::prefix(topic.no))?;
     for (key, row) in rows_of(topic.no, &leaves) {
         topic.tables.frontier.insert(&key, row.as_slice())?;
     }

@@ -15,7 +15,7 @@ use crate::{
         codec::fixed,
         key,
         row::HoleRow,
-        table::{Scan, counter, remove_range},
+        table::{Scan, counter, remove_each},
     },
 };
 
@@ -148,5 +148,5 @@ fn remove(topic: &mut TopicTxn<'_, '_>, hash: &EntryHash, row: &HoleRow) -> Resu
     topic.tables.hole.remove(&key::hole(topic.no, hash))?;
     topic.stats.hole_rows -= 1;
     topic.stats.holes -= u64::from(!row.boundary);
-    remove_range(&mut topic.tables.awaited, key::prefix((topic.no, *hash)))
+    remove_each(&mut topic.tables.awaited, key::prefix((topic.no, *hash)))
 }

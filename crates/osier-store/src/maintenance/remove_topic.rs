@@ -15,7 +15,7 @@ use crate::{
     schema::{
         Fixed, ReadTables, Tables, key,
         key::TopicNo,
-        table::{Scan, remove_range},
+        table::{Scan, remove_first, remove_range},
     },
     store::{Store, WriteTxn},
 };
@@ -144,11 +144,11 @@ fn drop_entries(txn: &mut WriteTxn<'_>, topic: TopicId, no: TopicNo, bytes: usiz
 
 /// Removes the topic's rows, except `point`, until the budget is spent.
 fn clear_rows(tables: &mut Tables<'_>, no: TopicNo, budget: &mut usize) -> Result<()> {
-    clear(&mut tables.log, no, budget)?;
-    clear(&mut tables.body, no, budget)?;
-    clear(&mut tables.by_hash, no, budget)?;
-    clear(&mut tables.chain, no, budget)?;
-    clear(&mut tables.order, no, budget)?;
+    clear_in_bulk(&mut tables.log, no, budget)?;
+    clear_in_bulk(&mut tables.body, no, budget)?;
+    clear_in_bulk(&mut tables.by_hash, no, budget)?;
+    clear_in_bulk(&mut tables.chain, no, budget)?;
+    clear_in_bulk(&mut tables.order, no, budget)?;
     clear(&mut tables.chunk, no, budget)?;
     clear(&mut tables.head, no, budget)?;
     clear(&mut tables.tip, no, budget)?;
@@ -180,7 +180,7 @@ fn clear_rows(tables: &mut Tables<'_>, no: TopicNo, budget: &mut usize) -> Resul
     clear(&mut tables.moderation_entry, no, budget)?;
     clear(&mut tables.value, no, budget)?;
     clear(&mut tables.value_claim, no, budget)?;
-    clear(&mut tables.value_order, no, budget)?;
+    clear_in_bulk(&mut tables.value_order, no, budget)?;
     clear(&mut tables.records_searched, no, budget)?;
     clear(&mut tables.settings, no, budget)?;
     clear(&mut tables.read_mark, no, budget)?;
@@ -196,7 +196,22 @@ fn clear_rows(tables: &mut Tables<'_>, no: TopicNo, budget: &mut usize) -> Resul
     clear(&mut tables.topic, no, budget)
 }
 
+/// The faster way has much code for each type of table, which every browser would download.
 fn clear<const N: usize, V: redb::Value + 'static>(
+    table: &mut redb::Table<'_, Fixed<N>, V>,
+    no: TopicNo,
+    budget: &mut usize,
+) -> Result<()> {
+    while *budget > 0
+        && let Some(bytes) = remove_first(table, key::prefix(no))?
+    {
+        *budget = budget.saturating_sub(ROW_BYTES + bytes);
+    }
+    Ok(())
+}
+
+/// For the tables that have a row for each entry.
+fn clear_in_bulk<const N: usize, V: redb::Value + 'static>(
     table: &mut redb::Table<'_, Fixed<N>, V>,
     no: TopicNo,
     budget: &mut usize,

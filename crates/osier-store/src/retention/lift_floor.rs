@@ -16,7 +16,7 @@ use crate::{
     schema::{
         ReadTables, key,
         key::TopicNo,
-        table::{Scan, remove_range},
+        table::{Scan, remove_each},
     },
     store::Store,
     topic::note,
@@ -105,8 +105,8 @@ pub(crate) fn lift_floor(topic: &mut TopicTxn<'_, '_>) -> Result<()> {
 fn rebuild_holes(topic: &mut TopicTxn<'_, '_>) -> Result<()> {
     let no = topic.no;
     let tables = &mut *topic.tables;
-    remove_range(&mut tables.hole, key::prefix(no))?;
-    remove_range(&mut tables.awaited, key::prefix(no))?;
+    remove_each(&mut tables.hole, key::prefix(no))?;
+    remove_each(&mut tables.awaited, key::prefix(no))?;
     topic.stats.holes = 0;
     topic.stats.hole_rows = 0;
     let mut missing = Missing::default();

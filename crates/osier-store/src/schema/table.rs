@@ -74,6 +74,28 @@ pub(crate) fn remove_range<const N: usize, V: Value + 'static>(
     Ok(table.retain_in(&first..=&last, |_, _| false)?)
 }
 
+/// Like [`remove_range`] for a few rows, with much less code for each type of table.
+pub(crate) fn remove_each<const N: usize, V: Value + 'static>(
+    table: &mut Table<'_, Fixed<N>, V>,
+    keys: RangeInclusive<[u8; N]>,
+) -> Result<()> {
+    while remove_first(table, keys.clone())?.is_some() {}
+    Ok(())
+}
+
+/// Returns the size of the row's value, or `None` if the range is empty.
+pub(crate) fn remove_first<const N: usize, V: Value + 'static>(
+    table: &mut Table<'_, Fixed<N>, V>,
+    keys: RangeInclusive<[u8; N]>,
+) -> Result<Option<usize>> {
+    let first = table.scan(keys)?.next().transpose()?;
+    let Some(key) = first.map(|(key, _)| *key.value()) else {
+        return Ok(None);
+    };
+    let removed = table.remove(&key)?;
+    Ok(removed.map(|row| V::as_bytes(&row.value()).as_ref().len()))
+}
+
 /// Inserts sorted keys and fails if one exists. Each run of adjacent keys goes through one cursor,
 /// which fills pages instead of splitting them.
 pub(crate) fn insert_runs<const N: usize>(

@@ -18,7 +18,7 @@ use crate::{
     schema,
     schema::{
         Tables, key,
-        table::{Scan, remove_range},
+        table::{Scan, remove_each},
     },
 };
 
@@ -163,7 +163,7 @@ impl Store {
                 erases,
                 roster,
             } = leftover;
-            remove_range(
+            remove_each(
                 &mut tables.leftover_entry,
                 entry_key(topic, entries)..=entry_key(topic, u64::MAX),
             )?;

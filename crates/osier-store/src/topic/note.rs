@@ -23,7 +23,7 @@ use crate::{
         codec::{Field, fixed},
         key,
         key::TopicNo,
-        table::{Scan, remove_range},
+        table::{Scan, remove_each},
     },
     store::Store,
 };
@@ -214,7 +214,7 @@ fn record_loss(tables: &mut Tables<'_>, no: TopicNo) -> Result<()> {
 /// Drops the completeness record and the resume tokens, which would hide that entries are missing.
 pub(crate) fn forget_evidence(tables: &mut Tables<'_>, no: TopicNo) -> Result<()> {
     clear_completeness(tables, no)?;
-    remove_range(&mut tables.token, key::prefix(no))
+    remove_each(&mut tables.token, key::prefix(no))
 }
 
 pub(crate) fn clear_completeness(tables: &mut Tables<'_>, no: TopicNo) -> Result<()> {
