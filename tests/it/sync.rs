@@ -16,6 +16,7 @@ pub(crate) mod local_network;
 pub(crate) mod lost_server;
 mod members;
 mod names;
+mod offline;
 pub(crate) mod outage;
 mod relay_proxy;
 pub(crate) mod replay;

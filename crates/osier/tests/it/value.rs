@@ -2,7 +2,9 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use osier::{Error, JoinOptions, Osier, Selection, ValueUpdate, ValueView, Window, Writing};
+use osier::{
+    Error, JoinOptions, Osier, Selection, UnreadWatch, ValueUpdate, ValueView, Window, Writing,
+};
 use tempfile::TempDir;
 use tokio::time::timeout;
 
@@ -152,4 +154,53 @@ async fn a_spaces_unread_messages_are_counted_in_one_call() {
     );
     member.shutdown().await;
     owner.shutdown().await;
+}
+
+async fn until_counted(badges: &mut UnreadWatch, count: u32, is_proven: bool) {
+    let found = async {
+        loop {
+            let update = badges.next().await.expect("it is open").expect("it counts");
+            let counts = update.topics.iter().map(|topic| topic.unread.count);
+            if update.unproven.is_none() == is_proven && counts.eq([count]) {
+                return;
+            }
+        }
+    };
+    let found = timeout(Duration::from_secs(30), found).await;
+    found.unwrap_or_else(|_| panic!("the count is never {count}, proven: {is_proven}"));
+}
+
+/// `VAL-16`, `VAL-17`.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_live_count_follows_its_saved_mark_and_is_not_proven_without_the_archive() {
+    let (folder, owner, member) = two_nodes().await;
+    let space = owner.create_space("club").await.unwrap();
+    let topic = space.create_topic(Writing::Open, "general").await.unwrap();
+    topic.publish_many(vec!["old".into(); 1_200]).await.unwrap();
+    let joined = member
+        .join_space_with(&space.ticket().unwrap(), JoinOptions::new().light())
+        .await
+        .unwrap();
+    let mut badges = joined.watch_unread(99).await.unwrap();
+    until_counted(&mut badges, 99, true).await;
+
+    let read = member.topic(topic.id()).unwrap();
+    let timeline = read.timeline(Window::newest(10)).await.unwrap();
+    let mark = timeline.loaded().await.unwrap().read_mark;
+    drop(timeline);
+    assert_eq!(read.mark_read(&mark).await.unwrap(), mark);
+    until_counted(&mut badges, 0, true).await;
+    topic.publish("new").await.unwrap();
+    until_counted(&mut badges, 1, true).await;
+    owner.shutdown().await;
+    until_counted(&mut badges, 1, false).await;
+
+    member.shutdown().await;
+    let ended = async { while badges.next().await.is_some() {} };
+    timeout(Duration::from_secs(30), ended).await.unwrap();
+    let builder = Osier::builder().data_dir(folder.path().join("member"));
+    let member = builder.open().await.unwrap();
+    let saved = member.topic(topic.id()).unwrap().read_mark().await.unwrap();
+    assert_eq!(saved, mark);
+    member.shutdown().await;
 }
