@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeSet, fmt, str::FromStr};
 
-use osier_core::{EntryHash, NodeId, Seq, StoreId, Timestamp};
+use osier_core::{EntryHash, NodeId, Seq, StoreId, Timestamp, TopicId};
 use osier_reconcile::Bound;
 use osier_view::{Lsn, Members, Outline, OutlineAuthor, View, ViewError, tips_of};
 use serde::{Deserialize, Serialize};
@@ -22,6 +22,10 @@ pub struct ReadMark {
     time: Timestamp,
     /// Where the logs ended whose messages were shown.
     positions: Vec<(StoreId, Lsn)>,
+    /// The start of its topic's id. A store has the same id in all topics, so a position alone would fit any. Release 0.3.0
+    /// names none, and a query needs none.
+    #[serde(skip)]
+    topic: Option<StoreId>,
 }
 
 /// The text is not a [`ReadMark`].
@@ -61,12 +65,31 @@ impl ReadMark {
     pub const START: Self = Self {
         time: Timestamp::from_millis(0),
         positions: Vec::new(),
+        topic: None,
     };
 
     #[doc(hidden)]
     pub fn new(time: Timestamp, mut positions: Vec<(StoreId, Lsn)>) -> Self {
         positions.truncate(READ_MARK_POSITIONS_MAX);
-        Self { time, positions }
+        Self {
+            time,
+            positions,
+            topic: None,
+        }
+    }
+
+    /// In the text, the topic takes the place of one log, so that release 0.3.0 can read it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn in_topic(mut self, topic: TopicId) -> Self {
+        self.positions.truncate(READ_MARK_POSITIONS_MAX - 1);
+        self.topic = Some(short_id(topic));
+        self
+    }
+
+    #[doc(hidden)]
+    pub fn may_be_of(&self, topic: TopicId) -> bool {
+        self.topic.is_none_or(|own| own == short_id(topic))
     }
 
     /// For a window that does not show how far any log has been read. Even an empty one does not say that nothing has.
@@ -108,6 +131,10 @@ impl ReadMark {
         let found = self.positions.iter().find(|(of, _)| Some(*of) == store);
         found.map(|(_, position)| *position)
     }
+}
+
+fn short_id(topic: TopicId) -> StoreId {
+    StoreId::from_bytes(*topic.as_bytes().first_chunk().expect("an id is longer"))
 }
 
 impl Default for ReadMark {
@@ -253,7 +280,8 @@ impl Tally {
 impl fmt::Display for ReadMark {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{PREFIX}{:016x}", self.time.as_millis())?;
-        for (store, position) in &self.positions {
+        let topic = self.topic.map(|topic| (topic, TOPIC_POSITION));
+        for (store, position) in self.positions.iter().chain(&topic) {
             let store = u128::from_be_bytes(*store.as_bytes());
             write!(f, "_{store:032x}.{:016x}", position.get())?;
         }
@@ -272,6 +300,9 @@ impl FromStr for ReadMark {
 /// Tells the text apart from a number, a hash and a message's mark.
 const PREFIX: &str = "read-";
 
+/// No log is that long, so it tells the topic from the logs.
+const TOPIC_POSITION: Lsn = Lsn::new(u64::MAX);
+
 fn parse(text: &str) -> Option<ReadMark> {
     let mut parts = text.strip_prefix(PREFIX)?.split('_');
     let time = Timestamp::from_millis(u64::from_str_radix(parts.next()?, 16).ok()?);
@@ -281,8 +312,12 @@ fn parse(text: &str) -> Option<ReadMark> {
         let store = StoreId::from_bytes(u128::from_str_radix(store, 16).ok()?.to_be_bytes());
         positions.push((store, Lsn::new(u64::from_str_radix(position, 16).ok()?)));
     }
+    let topic = positions.pop_if(|(_, position)| *position == TOPIC_POSITION);
+    let mark = ReadMark {
+        topic: topic.map(|(topic, _)| topic),
+        ..ReadMark::new(time, positions)
+    };
     // A number that was cut short would name another position.
-    let mark = ReadMark::new(time, positions);
     (mark.to_string() == text).then_some(mark)
 }
 
@@ -295,6 +330,18 @@ mod tests {
     use crate::testing::{MemorySource, without_text};
 
     const STORE: StoreId = StoreId::from_bytes([7; 16]);
+
+    #[test]
+    fn a_marks_text_names_its_topic_in_a_form_that_release_0_3_reads() {
+        let positions = vec![(STORE, Lsn::new(9)); READ_MARK_POSITIONS_MAX];
+        let earlier = ReadMark::new(Timestamp::from_millis(5), positions);
+        let text = earlier.clone().in_topic(topic()).to_string();
+        assert_eq!(text.len(), earlier.to_string().len());
+        let mark: ReadMark = text.parse().unwrap();
+        let other = TopicId::from_bytes([0xee; 32]);
+        assert!(mark.may_be_of(topic()) && !mark.may_be_of(other));
+        assert!(earlier.may_be_of(other));
+    }
 
     /// `VAL-16`.
     #[test]

@@ -60,9 +60,10 @@ impl Topic {
     /// ```
     ///
     /// # Errors
-    /// If `limit` exceeds 10,000, and as for [`Topic::timeline`].
+    /// If `limit` exceeds 10,000 or the mark is of another topic, and as for [`Topic::timeline`].
     pub async fn unread(&self, since: &ReadMark, limit: u32) -> Result<Unread> {
         check_limit(limit)?;
+        self.check_read_mark(since)?;
         let since = since.clone();
         let scope = Scope::Unread(Arc::new(UnreadQuery { since, limit }));
         let update = self
@@ -83,18 +84,32 @@ impl Topic {
     /// pass any [`read_mark`](crate::TimelineUpdate::read_mark) of this topic that was seen, also on another device.
     ///
     /// # Errors
-    /// If the store cannot be written.
+    /// If the mark is of another topic, or the store cannot be written.
     pub async fn mark_read(&self, mark: &ReadMark) -> Result<ReadMark> {
+        self.check_read_mark(mark)?;
         let _turn = self.inner.lock_topic(self.id()).await;
         let saved = self.read_mark().await?;
-        let merged = saved.merge(mark);
-        if merged != saved {
-            let (store, id, row) = (self.inner.store()?, self.id(), merged.to_string());
-            blocking(move || Ok(store.set_read_mark(id, row.as_bytes())?)).await?;
-            let marks = &self.inner.read_marks;
-            marks.send_modify(|moves| *moves.entry(id).or_default() += 1);
+        let (store, id) = (self.inner.store()?, self.id());
+        let merged = saved.merge(mark).in_topic(id);
+        if merged == saved.clone().in_topic(id) {
+            return Ok(saved);
         }
+        let row = merged.to_string();
+        blocking(move || Ok(store.set_read_mark(id, row.as_bytes())?)).await?;
+        let marks = &self.inner.read_marks;
+        marks.send_modify(|moves| *moves.entry(id).or_default() += 1);
         Ok(merged)
+    }
+
+    /// Its positions would give a wrong count that looks exact.
+    fn check_read_mark(&self, mark: &ReadMark) -> Result<()> {
+        if mark.may_be_of(self.id()) {
+            return Ok(());
+        }
+        Err(Error::invalid(format!(
+            "the read mark is of another topic than {:?}, which may have had that name before; use one of this topic's timelines",
+            self.name()
+        )))
     }
 
     /// What [`Topic::mark_read`] has saved, or else [`ReadMark::START`].

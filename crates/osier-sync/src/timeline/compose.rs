@@ -352,11 +352,7 @@ impl Composer {
             return Ok(*found);
         }
         let own_log = state.and_then(|state| state.own_log);
-        query.count(
-            view,
-            own_log.map(|store| since_last_removal(store, view)),
-            self.me,
-        )
+        query.count(view, own_log.map(|store| own_log_id(store, view)), self.me)
     }
 
     const fn own(&self) -> OwnEntries<'_> {
@@ -609,7 +605,7 @@ fn read_mark(view: &dyn View, state: Option<&TimelineState>, shown: &Composition
         (&state.verdict, state.own_log)
     {
         // Another device asks for this log by its plain id.
-        for log in [own, since_last_removal(own, view)] {
+        for log in [own, own_log_id(own, view)] {
             positions.push((log, view.point().last));
         }
         positions.dedup();
@@ -619,7 +615,7 @@ fn read_mark(view: &dyn View, state: Option<&TimelineState>, shown: &Composition
 
 /// The id under which a node counts in its own log. Entries that have left the log can return at new positions, as after
 /// a change of role, so each removal makes it another log.
-fn since_last_removal(store: StoreId, view: &dyn View) -> StoreId {
+fn own_log_id(store: StoreId, view: &dyn View) -> StoreId {
     let id = u128::from_be_bytes(*store.as_bytes());
     StoreId::from_bytes(id.wrapping_add(view.point().pruned.into()).to_be_bytes())
 }

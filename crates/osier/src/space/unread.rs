@@ -28,6 +28,9 @@ const COUNT_EVERY: Duration = Duration::from_secs(1);
 /// After this long without an answer, the last count stops being proven. With the pause, that is within `TML-12`'s 5 s.
 const COUNT_OVERDUE: Duration = Duration::from_secs(3);
 
+/// The same after a provider was lost, which the node has taken long enough to notice.
+const COUNT_OVERDUE_AFTER_LOSS: Duration = Duration::from_millis(250);
+
 /// No event says that two archives agree again. So a count that has failed is repeated, at most this long after the last.
 const RETRY_MAX: Duration = Duration::from_secs(30);
 
@@ -104,7 +107,8 @@ struct Counter {
 
 impl Space {
     /// Follows the unread counts of all listed topics, up to `limit` each, from the marks that [`Topic::mark_read`] has
-    /// saved. It downloads no messages. A count shows a change within five seconds, or stops being proven.
+    /// saved. It downloads no messages. While the link to the archive works, a count shows a change within five seconds, or
+    /// stops being proven.
     ///
     /// ```
     /// # #[tokio::main]
@@ -311,11 +315,15 @@ impl Counter {
         let mut marks = topic.inner.read_marks.subscribe();
         let mut roster = self.space.watch_roster().ok();
         let mut retry = COUNT_EVERY;
+        let mut cause = None;
         loop {
-            while let Some(Some(_)) = events.next().now_or_never() {}
+            let mut is_after_loss = cause.take().is_some_and(|event| is_loss(&event));
+            while let Some(Some((_, event))) = events.next().now_or_never() {
+                is_after_loss |= is_loss(&event);
+            }
             let marked = marks.borrow_and_update().get(&self.id).copied();
             let recorded = topic.roster_record()?;
-            let unread = self.count(&topic).await?;
+            let unread = self.count(&topic, is_after_loss).await?;
             let has_failed = matches!(unread.unproven, Some(Unproven::Failed(_)));
             retry = if has_failed {
                 RETRY_MAX.min(2 * retry)
@@ -326,7 +334,10 @@ impl Counter {
             self.report(Count::Known(unread)).await;
             sleep(COUNT_EVERY).await;
             tokio::select! {
-                is_open = next_change(&mut events) => if !is_open { return Ok(()) },
+                event = next_change(&mut events) => match event {
+                    Some(event) => cause = Some(event),
+                    None => return Ok(()),
+                },
                 () = marks.wait_for(|marks| marks.get(&self.id).copied() != marked).map(drop) => {}
                 changed = next_record(&topic, roster.as_mut(), recorded) => changed?,
                 () = sleep(retry), if has_failed => {}
@@ -334,13 +345,18 @@ impl Counter {
         }
     }
 
-    async fn count(&mut self, topic: &Topic) -> Result<Unread> {
+    async fn count(&mut self, topic: &Topic, is_after_loss: bool) -> Result<Unread> {
+        let patience = if is_after_loss {
+            COUNT_OVERDUE_AFTER_LOSS
+        } else {
+            COUNT_OVERDUE
+        };
         let (turns, limit) = (Arc::clone(&self.turns), self.limit);
         let mut counting = pin!(async move {
             let _turn = turns.acquire().await;
             topic.unread(&topic.read_mark().await?, limit).await
         });
-        if let Ok(counted) = timeout(COUNT_OVERDUE, &mut counting).await {
+        if let Ok(counted) = timeout(patience, &mut counting).await {
             return counted;
         }
         self.doubt_last().await;
@@ -361,6 +377,13 @@ impl Counter {
     }
 }
 
+const fn is_loss(event: &SyncEvent) -> bool {
+    matches!(
+        event,
+        SyncEvent::ProviderDown { .. } | SyncEvent::Behind { .. }
+    )
+}
+
 fn is_reopening(error: &Error) -> bool {
     matches!(
         error,
@@ -368,8 +391,8 @@ fn is_reopening(error: &Error) -> bool {
     )
 }
 
-/// Waits for an event after which a count may differ. Returns `false` if the events have ended.
-async fn next_change(events: &mut EventStream) -> bool {
+/// Waits for an event after which a count may differ.
+async fn next_change(events: &mut EventStream) -> Option<SyncEvent> {
     while let Some((_, event)) = events.next().await {
         let is_about_progress = matches!(
             event,
@@ -378,10 +401,10 @@ async fn next_change(events: &mut EventStream) -> bool {
                 | SyncEvent::HistorySyncDegraded { .. }
         );
         if !is_about_progress {
-            return true;
+            return Some(event);
         }
     }
-    false
+    None
 }
 
 /// An admin's retraction is a record of the roster, and no event of its topic.

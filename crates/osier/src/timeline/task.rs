@@ -210,7 +210,7 @@ impl Task {
             },
             place: composition.place,
             revision: self.request.revision,
-            read_mark: composition.read_mark,
+            read_mark: composition.read_mark.in_topic(self.topic),
             values: composition.values,
             unread: composition.unread,
         })

@@ -107,11 +107,13 @@ export const VALUES: Cases = {
 
     const latest = await topic.markRead((await topic.messages()).read_mark);
     assert.equal(await topic.markRead(first), latest);
+    const ofIdeas = (await ideas.messages()).read_mark;
     await space.removeTopic(ideas.id);
     await untilCounted(counts, ["square=0"]);
     assert.equal((await topic.unread()).count, 0);
     await counts.close();
-    assert.deepEqual(await outcomes([topic.markRead("nonsense")]), ["invalid_input"]);
+    const refused = [topic.markRead("nonsense"), topic.markRead(ofIdeas), topic.unread(ofIdeas)];
+    assert.deepEqual(await outcomes(refused), ["invalid_input", "invalid_input", "invalid_input"]);
   },
 
   async "a light node gets old profiles, edits, threads and unread counts"(t, subject) {
