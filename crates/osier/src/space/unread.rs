@@ -116,7 +116,7 @@ impl Space {
     /// # let dir = tempfile::tempdir()?;
     /// # let node = osier::Osier::builder().data_dir(dir.path().join("node")).open().await?;
     /// # let space = node.create_space("club").await?;
-    /// # space.create_topic("general", osier::Writing::Open).await?;
+    /// # space.create_topic(osier::Writing::Open, "general").await?;
     /// let mut badges = space.watch_unread(99).await?;
     /// while let Some(update) = badges.next().await {
     ///     let update = update?;

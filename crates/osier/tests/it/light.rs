@@ -42,8 +42,9 @@ async fn all_caches_share_one_budget_and_timelines_reach_beyond_it() {
             )
             .await
             .unwrap();
+        // The three share half of the budget, and a refresh fills four fifths of that (`LGT-3`).
         assert!(
-            (10..80).contains(&page.entries.len()),
+            (9..80).contains(&page.entries.len()),
             "{}",
             page.entries.len()
         );
