@@ -4,7 +4,7 @@ use osier_core::{Control, Role, Timestamp};
 use osier_sim::{MS, NodeSpec, Person, SEC, World};
 use osier_sync::{Message, Removal};
 
-use super::support::{no_violation, publish_grant, running, write};
+use super::support::{no_violation, publish_grant, running, start_all, tuned, write};
 
 const SERVER: usize = 0;
 const LIGHT: usize = 1;
@@ -124,6 +124,22 @@ fn a_large_message_from_the_future_hides_no_later_one() {
     write(&mut world, SERVER, 120);
     world.publish_large(MEMBER, 0, 1, 70_000);
     write(&mut world, SERVER, 100);
+    assert_eq!(with_text(&last_screen(&mut world)), 50);
+}
+
+/// The message is too small to call for a refresh.
+#[test]
+fn a_trusted_peer_brings_new_messages_below_a_floor_in_the_future() {
+    let ahead = NodeSpec {
+        wall_off_ms: (2 * DAY_MS).cast_signed(),
+        ..NodeSpec::peer()
+    };
+    let mut world = tuned(vec![NodeSpec::peer(), NodeSpec::light(100), ahead], |_| {});
+    start_all(&mut world);
+    write(&mut world, SERVER, 120);
+    world.publish_large(MEMBER, 0, 1, 70_000);
+    last_screen(&mut world);
+    write(&mut world, SERVER, 1);
     assert_eq!(with_text(&last_screen(&mut world)), 50);
 }
 

@@ -215,9 +215,11 @@ pub(crate) fn store_appended(
     cx: &mut Context<'_>,
 ) {
     let is_home = base.home() == Some(node);
+    // Without a home, trusted peers feed the cache. All new entries lie below a floor that a wrong clock has set.
+    let feeds_cache = is_home || base.home().is_none();
     // An archive that is catching up appends old entries, which readers have had long ago.
     if let Some(floor) = base.commits.held().summary.coverage.floor()
-        && !(is_home && base.peers.has_said_complete(node))
+        && !(feeds_cache && base.peers.has_said_complete(node))
     {
         appended.entries.retain(|entry| {
             entry.order_key() >= floor || !Retraction::is_retractable(entry.header().kind())
