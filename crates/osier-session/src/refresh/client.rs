@@ -278,7 +278,11 @@ impl RefreshClient {
         let present = present.max(inventory.request.goal.horizon);
         let mut outside = marker.summary.set;
         let mut cached_messages = 0;
-        for listed in &difference.cached {
+        // A provider that has compared nothing seems to have this node's pending entries too.
+        let is_theirs = |listed: &&Listed| {
+            listed.author != self.config.me || Some(listed.seq) <= marker.own_last
+        };
+        for listed in difference.cached.iter().filter(is_theirs) {
             outside.remove(&listed.hash);
             cached_messages += u64::from(listed.kind.is_message() && listed.time <= present);
         }
