@@ -217,9 +217,8 @@ impl Composer {
         for message in &mut composition.live {
             self.flag(message, horizon);
         }
-        // Nothing vouches for these, so a proven window has none of them.
         let mut saved = Vec::new();
-        if composition.unproven.is_some() && !self.is_subscribed {
+        if self.shows_saved(composition) {
             let entries = saved_entries(view, ScreenPart::Messages)?;
             saved.extend(entries.into_iter().map(Message::saved));
         }
@@ -313,6 +312,7 @@ impl Composer {
             Some(count) => count,
             None => withheld_labels(view)?,
         };
+        let shows_saved = self.shows_saved(composition);
         let mut shown: Vec<&mut Message> = composition.messages.iter_mut().collect();
         // A value that misstates the message's author has survived its retraction.
         shown.retain(|message| message.removed != Some(Removal::Retracted));
@@ -330,7 +330,7 @@ impl Composer {
             authors: &self.authors,
             revoked: &self.revoked,
             is_subscribed: self.is_subscribed,
-            shows_saved: composition.unproven.is_some() && !self.is_subscribed,
+            shows_saved,
         };
         let mut composed = stored.compose(&lookups, &sources)?.into_iter();
         self.stored_values = stored;
@@ -429,6 +429,11 @@ impl Composer {
         !self.is_subscribed
             || self.own().is_awaited(&message.entry)
             || self.fetched.contains_key(&message.mark)
+    }
+
+    /// Nothing vouches for the saved screen, so what is proven has none of it (`LGT-19`).
+    const fn shows_saved(&self, composition: &Composition) -> bool {
+        composition.unproven.is_some() && !self.is_subscribed
     }
 
     fn adopt(&mut self, view: &dyn View, excerpts: &[Messages]) -> Result<(), ViewError> {

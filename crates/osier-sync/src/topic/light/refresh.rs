@@ -214,9 +214,10 @@ pub(crate) fn store_appended(
     mut appended: Appended,
     cx: &mut Context<'_>,
 ) {
-    let is_home = base.home() == Some(node);
+    let home = base.home();
+    let is_home = home == Some(node);
     // Without a home, trusted peers feed the cache. All new entries lie below a floor that a wrong clock has set.
-    let feeds_cache = is_home || base.home().is_none();
+    let feeds_cache = is_home || home.is_none();
     // An archive that is catching up appends old entries, which readers have had long ago.
     if let Some(floor) = base.commits.held().summary.coverage.floor()
         && !(feeds_cache && base.peers.has_said_complete(node))
