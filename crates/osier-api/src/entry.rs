@@ -23,6 +23,10 @@ pub struct Entry {
     pub time_ms: u64,
     pub kind: u64,
     pub items: Vec<Item>,
+    /// The hash of the message that it replies to. A retraction erases that too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub reply_to: Option<Hex>,
     /// The log position. Present only in order of arrival.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -53,6 +57,9 @@ pub struct Gone {
 impl Entry {
     pub fn new(entry: &osier::Entry, at: Option<osier::Position>) -> Self {
         let header = entry.header();
+        let reply_to = entry.reply_to();
+        // Programs take every item for content.
+        let content = &entry.items()[..entry.items().len() - usize::from(reply_to.is_some())];
         Self {
             hash: hex(entry.hash()),
             author: hex(header.author()),
@@ -62,9 +69,18 @@ impl Entry {
             deps: header.deps().iter().map(hex).collect(),
             time_ms: header.time().as_millis(),
             kind: header.kind().get().into(),
-            items: entry.items().iter().map(Item::new).collect(),
+            items: content.iter().map(Item::new).collect(),
+            reply_to: reply_to.map(hex),
             position: at.map(|at| at.to_string()),
         }
+    }
+
+    /// Shows an item of `entry` without its content.
+    pub fn hide(&mut self, entry: &osier::Entry, index: usize, reason: Option<osier::DropReason>) {
+        if let Some(item) = self.items.get_mut(index) {
+            *item = Item::dropped(&entry.items()[index], reason);
+        }
+        self.reply_to = None;
     }
 }
 

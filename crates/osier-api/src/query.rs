@@ -26,6 +26,8 @@ pub struct PublishQuery {
     /// Write even if this node is recovering lost entries, which may fork its chain for good. It
     /// allows all further writes of that recovery.
     pub force: Option<bool>,
+    /// Write them as replies to this message, given by its hash or its mark. Not for a body of lines.
+    pub reply_to: Option<String>,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]

@@ -28,6 +28,10 @@ pub struct TimelineMessage {
     pub time_ms: u64,
     pub kind: u64,
     pub items: Vec<Item>,
+    /// The hash of the message that it replies to. A retraction erases that too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub reply_to: Option<Hex>,
     /// Its place, which is the same on every node. Marks sort as plain strings.
     pub mark: String,
     /// Why no item has its content: `retracted`, `deleted`, `vanished`, `replaced`, `expired` or
@@ -56,6 +60,34 @@ pub struct TimelineMessage {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub value_totals: Option<ValueTotals>,
+    /// With `values`: its reactions, the commonest first. Absent if an archive of release 0.3.0 has left some out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub reactions: Option<Vec<Reaction>>,
+    /// With `values`: how many replies it has that are not retracted. Absent with an archive of release 0.3.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub replies: Option<u64>,
+}
+
+/// How many people have reacted to a message in one way.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Reaction {
+    /// What follows `reaction/` in the key of their values.
+    pub name: String,
+    pub count: u64,
+    /// Whether this node's member is among them.
+    pub own: bool,
+}
+
+impl Reaction {
+    fn new(reaction: &osier::Reaction) -> Self {
+        Self {
+            name: reaction.name.clone(),
+            count: reaction.count,
+            own: reaction.is_own,
+        }
+    }
 }
 
 impl TimelineMessage {
@@ -81,12 +113,16 @@ impl TimelineMessage {
             time_ms: shown.time_ms,
             kind: shown.kind,
             items: shown.items,
+            reply_to: shown.reply_to,
             mark: message.mark.to_string(),
             future: message.is_future,
             pending: message.is_pending,
             undelivered: message.is_undelivered.then_some(true),
             values: None,
             value_totals: None,
+            reactions: (message.reactions.as_ref())
+                .map(|all| all.iter().map(Reaction::new).collect()),
+            replies: message.replies,
         }
     }
 
@@ -230,8 +266,10 @@ pub struct TimelineQuery {
     pub around: Option<String>,
     /// With `around`: the number of messages on each side of it, 1 to 9,999. Default: 50.
     pub size: Option<u32>,
-    /// Bring each message's values too, under the same proof.
+    /// Bring each message's values too, and count its reactions and replies, under the same proof.
     pub values: Option<bool>,
+    /// Only the replies to this message, given by its hash or its mark. They always have their values.
+    pub thread: Option<String>,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
@@ -246,6 +284,8 @@ pub struct MessagesQuery {
     pub after: Option<String>,
     /// Answer at once with what this node has, even if that is not proven.
     pub local: Option<bool>,
-    /// Bring each message's values too, under the same proof.
+    /// Bring each message's values too, and count its reactions and replies, under the same proof.
     pub values: Option<bool>,
+    /// Only the replies to this message, given by its hash or its mark. They always have their values.
+    pub thread: Option<String>,
 }

@@ -243,6 +243,9 @@ pub(crate) struct PublishArgs {
     /// Write even if the node is recovering lost entries, which may fork its chain for good
     #[arg(long)]
     pub(crate) force: bool,
+    /// Publish it as a reply to this message, given by its hash or mark
+    #[arg(long, value_name = "HASH", conflicts_with = "lines")]
+    pub(crate) reply_to: Option<String>,
 }
 
 #[derive(Debug, Args)]
@@ -301,6 +304,9 @@ pub(crate) struct LogArgs {
     /// Like --tail, for the messages before this one, given by its hash or mark [default N: 50]
     #[arg(long, value_name = "HASH", conflicts_with_all = ["order", "after", "limit", "follow"])]
     pub(crate) before: Option<String>,
+    /// Like --tail, for only the replies to this message, given by its hash or mark [default N: 50]
+    #[arg(long, value_name = "HASH", conflicts_with_all = ["order", "after", "limit", "follow"])]
+    pub(crate) thread: Option<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]

@@ -6,7 +6,7 @@ use osier::{
     Kind,
     internal::core::{Label, Retraction, ValueContent},
 };
-use osier_api::{Entry, Event, Item, Message};
+use osier_api::{Entry, Event, Hex, Item, Message};
 
 use crate::output::{Output, Tone};
 
@@ -35,12 +35,15 @@ pub(crate) fn entry(out: Output, entry: &Entry) -> String {
         _ if is_control(entry) => "(control record: grant, revocation or space list)".to_owned(),
         items if is_retraction(entry) => retraction(items),
         [label, content] if is_value(entry) => value(label, content),
-        items => content(items),
+        items => content(items, entry.reply_to.as_ref()),
     };
     format!("{time} {}/{}  {shown}", entry.author.short(), entry.seq)
 }
 
-pub(crate) fn content(items: &[Item]) -> String {
+pub(crate) fn content(items: &[Item], parent: Option<&Hex>) -> String {
+    if let Some(parent) = parent {
+        return format!("(reply to {}) {}", parent.short(), content(items, None));
+    }
     match items {
         [] => String::new(),
         [only] => preview(only),
@@ -126,7 +129,7 @@ pub(crate) fn one_line(text: &str) -> String {
     text.replace(|c: char| c.is_control() || sets_direction(c), " ")
 }
 
-/// A view's status for an operator. A node of release 0.3.0 has that in its `text`.
+/// A view's status for an operator.
 pub(crate) fn details(details: &str, text: &str) -> String {
     one_line(if details.is_empty() { text } else { details })
 }

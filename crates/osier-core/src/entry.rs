@@ -21,6 +21,7 @@ use crate::{
     id::{BodyHash, EntryHash, NodeId, TopicId},
     limit,
     set::OrderKey,
+    thread::Thread,
     time::Timestamp,
 };
 
@@ -176,6 +177,11 @@ impl Entry {
     pub fn has_text(&self, item: u16) -> bool {
         let item = self.items().get(usize::from(item));
         item.is_some_and(|item| item.bytes().is_some())
+    }
+
+    /// The hash of the message that it replies to, unless it has lost its content. Its second item holds that.
+    pub fn reply_to(&self) -> Option<EntryHash> {
+        Thread::of(self).map(|thread| thread.0)
     }
 
     /// Whether no item was dropped.

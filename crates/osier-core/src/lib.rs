@@ -9,7 +9,7 @@
 //! | `run`, `version_vector` | which versions of an archive's log a node holds |
 //! | `ticket`, `control`, `writing` | read access, trust and write access |
 //! | `retraction` | removing a message's items |
-//! | `value` | entries that say what they are about |
+//! | `value`, `thread` | entries that say what they are about, and replies |
 //! | `note` | stored metadata of a topic |
 //! | `id`, `time`, `rate`, `refusal`, `limit` | small shared types and bounds |
 //!
@@ -43,6 +43,7 @@ mod run;
 mod set;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
+mod thread;
 #[deny(missing_docs)]
 mod ticket;
 #[deny(missing_docs)]
@@ -77,6 +78,7 @@ pub use refusal::RefuseReason;
 pub use retraction::Retraction;
 pub use run::{Point, RunId, RunList, RunQuery, RunRow, RunSnapshot};
 pub use set::{OrderKey, SetSum};
+pub use thread::Thread;
 pub use ticket::{
     Hosting, ServerToken, SpaceLink, TICKET_VERSION, Ticket, TicketInvalid, TicketKind, TopicKeys,
     TopicSecret, check_bucket_url,

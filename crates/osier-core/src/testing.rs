@@ -8,6 +8,7 @@ use crate::{
     id::{EntryHash, NodeId, SubjectId, TopicId},
     note::{Note, TopicNotes},
     retraction::Retraction,
+    thread::Thread,
     time::Timestamp,
     value::ValueDraft,
 };
@@ -83,6 +84,21 @@ impl Chain {
         self.value((subject, Some(message.header().author())), key, text)
     }
 
+    /// Writes a reply after its pointer.
+    pub fn reply(&mut self, parent: &Entry, text: &str) -> [Verified<Entry>; 2] {
+        let (thread, time_ms) = (Thread(parent.hash()), self.time_ms);
+        let items = thread.pointer(self.next_seq(), Timestamp::from_millis(time_ms));
+        let pointer = self.next_of(Kind::VALUE, items);
+        self.time_ms = time_ms;
+        let items = vec![Bytes::copy_from_slice(text.as_bytes()), thread.item()];
+        [pointer, self.next_of(Kind::APPLICATION, items)]
+    }
+
+    fn next_seq(&self) -> Seq {
+        self.last
+            .map_or(Seq::FIRST, |(seq, _)| seq.next().expect("short chains"))
+    }
+
     fn value(
         &mut self,
         (subject, message_author): (SubjectId, Option<NodeId>),
@@ -101,9 +117,7 @@ impl Chain {
     }
 
     fn sign(&mut self, kind: Kind, items: Vec<Bytes>, deps: Vec<EntryHash>) -> Verified<Entry> {
-        let seq = self
-            .last
-            .map_or(Seq::FIRST, |(seq, _)| seq.next().expect("short chains"));
+        let seq = self.next_seq();
         let entry = EntryDraft {
             topic: self.topic,
             seq,

@@ -134,10 +134,7 @@ impl ValueDraft {
         if content.bytes.len() > VALUE_BYTES_MAX {
             return Err(ValueInvalid::TooLarge(content.bytes.len()));
         }
-        Ok(vec![
-            encode_canonical(&Form::First(label)).into(),
-            encode_canonical(&Form::First(content)).into(),
-        ])
+        Ok(value_items(label, content))
     }
 
     /// A label outlives a retraction, so it must not let anybody guess the key (`VAL-2`).
@@ -150,6 +147,13 @@ impl ValueDraft {
         let hash = keyed_hash(&secret.derive(Domain::Slot), &parts);
         Slot::from_bytes(*hash.first_chunk().expect("a hash is longer"))
     }
+}
+
+pub(crate) fn value_items(label: Label, content: ValueContent) -> Vec<Bytes> {
+    vec![
+        encode_canonical(&Form::First(label)).into(),
+        encode_canonical(&Form::First(content)).into(),
+    ]
 }
 
 fn has_value_form(entry: &Entry) -> bool {

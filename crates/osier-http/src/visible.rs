@@ -7,7 +7,7 @@ use osier::{
     DropReason, Kind, MemberId, Position, Topic,
     internal::{Authors, core::Retraction},
 };
-use osier_api::{Entry, Item, hex};
+use osier_api::{Entry, hex};
 
 use crate::shared::Shared;
 
@@ -53,7 +53,7 @@ pub(crate) fn show_logged(
     let mut shown = show_without(shared, entry, member, at, hide)?;
     if authors.disputes(entry) {
         for index in Retraction::removed_items(entry).map(usize::from) {
-            shown.items[index] = Item::dropped(&entry.items()[index], None);
+            shown.hide(entry, index, None);
         }
     }
     Ok(shown)
@@ -69,7 +69,7 @@ pub(crate) fn show_without(
     let mut shown = Entry::new(entry, at);
     shown.member = member.map(hex);
     for (index, reason) in hidden_items(shared, entry, hide)? {
-        shown.items[index] = Item::dropped(&entry.items()[index], reason);
+        shown.hide(entry, index, reason);
     }
     Ok(shown)
 }

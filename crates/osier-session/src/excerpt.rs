@@ -40,8 +40,10 @@ pub(crate) use self::select::{headers_before, trusted};
 pub use self::{
     client::ExcerptSession,
     provider::ExcerptProvider,
-    query::{Findings, MessageFindings, Omission, Query, QueryEnd, QueryMarker, ValueFindings},
-    select::{Selection, messages_before, messages_from, stored_entry, stored_mark},
+    query::{
+        Counts, Findings, MessageFindings, Omission, Query, QueryEnd, QueryMarker, ValueFindings,
+    },
+    select::{MessageSet, Selection, stored_entry},
     verify::Excerpt,
 };
 

@@ -33,7 +33,7 @@
 //! | `slice` | a client that fetches only part of the history |
 //! | `replay` | how a replay node fetches only what it keeps |
 //! | `excerpt` | a few messages with a marker of their own, for a timeline |
-//! | `value`, `unread` | what a store has about a subject, and what has arrived since a read mark |
+//! | `value`, `thread`, `unread` | what a store has about a subject, the replies to a message, and what has arrived since a read mark |
 //! | `subscription` | following an archive's log, which keeps excerpts current |
 //! | `refresh` | checking and filling a light node's cache, and taking its writes |
 //! | `screen` | what a light node saves beside its cache, to show it offline |
@@ -80,6 +80,7 @@ mod successors;
 pub mod testing;
 #[cfg(test)]
 mod tests;
+mod thread;
 mod token;
 mod transfer;
 mod unread;
@@ -95,9 +96,9 @@ pub use bucket::{
 pub use checkpoints::Checkpoints;
 pub use client::{ClientConfig, ClientSession, Evidence, TextRequest};
 pub use excerpt::{
-    Anchor, Excerpt, ExcerptMarker, ExcerptProvider, ExcerptSession, Extent, Findings,
-    MessageFindings, Omission, Query, QueryEnd, QueryMarker, Selection, ValueFindings,
-    messages_before, messages_from, stored_entry, stored_mark,
+    Anchor, Counts, Excerpt, ExcerptMarker, ExcerptProvider, ExcerptSession, Extent, Findings,
+    MessageFindings, MessageSet, Omission, Query, QueryEnd, QueryMarker, Selection, ValueFindings,
+    stored_entry,
 };
 pub use fault::{CloseCode, Fault, Incompatible, MalformedBytes, Violation};
 pub use frame::{FrameDecoder, FrameError, encode_frame};
@@ -140,9 +141,13 @@ pub use subscription::{
     Advance, Appended, Interest, Listing, LogEnd, LogPrefix, Notice, SubscriptionClient,
     SubscriptionProvider, Update,
 };
+pub use thread::{ReplyCount, Threads};
 pub use token::{ResumePoint, TokenSeal};
 pub use unread::{ReadMark, ReadMarkTextInvalid, UnreadCount, UnreadQuery};
-pub use value::{Labelled, LatestValues, Lookup, Subjects, ValueQuery, ValueSet, withheld_labels};
+pub use value::{
+    Labelled, LatestValues, Lookup, Reactions, Subjects, ValueQuery, ValueSet, count_reactions,
+    withheld_labels,
+};
 pub use version::{
     CAPABILITY_AUDIT, RequestKind, WIRE_NUMBER_MAX, WIRE_VERSION, WIRE_VERSION_1, WIRE_VERSION_2,
 };

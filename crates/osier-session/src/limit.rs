@@ -220,6 +220,19 @@ pub const OUTDATED_BYTES_DIVISOR: usize = 4;
 /// Entries dated in the future that a write of a value reads. With more, it scans its subject's index instead.
 pub const FUTURE_ENTRIES_READ_MAX: u64 = 64;
 
+/// The content of a value that counts as a reaction, with its key. A provider reads that of each one that it leaves out.
+pub const REACTION_BYTES_MAX: usize = 1024;
+
+/// The names that an answer counts for a message, beside those of the values that it lists. Rarer ones are left out.
+pub const REACTION_NAMES_MAX: usize = 64;
+
+/// The entries at one place of a forked chain among which a reply is looked for. Only their author loses by more.
+pub const FORKED_REPLIES_MAX: usize = 2;
+
+/// The gaps in chains after which a reply without its pointer is looked for. Sessions close gaps, so honest authors
+/// leave few.
+pub const GAPS_SEARCHED_MAX: usize = 256;
+
 /// Values that a cache holds for each message that it has room for. After more, it holds fewer messages.
 pub const CACHE_VALUES_PER_MESSAGE: u64 = 8;
 

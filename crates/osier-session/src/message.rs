@@ -11,12 +11,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     checkpoints::Checkpoints,
-    excerpt::{ExcerptMarker, Extent, Query, QueryEnd},
+    excerpt::{Counts, ExcerptMarker, Extent, Query, QueryEnd},
     hosting::{HostRefusal, HostRequest},
     marker::{HistorySyncComplete, HistorySyncCompleteV1, HistorySyncFailed},
     offer::Offer,
     peer_address::PeerAddress,
-    refresh::{ChainSpan, Digest, Receipt, Refresh, RefreshMarker, SpanContent},
+    refresh::{ChainSpan, Receipt, Refresh, RefreshMarker, SpanContent},
     roster::RosterPart,
     screen::{ScreenChange, ScreenRequest},
     subscription::{Listing, Notice, Update},
@@ -102,8 +102,8 @@ pub enum Message {
     Audited(Vec<SpanContent>),
     /// Client: entries that the sequencer may want.
     Offer(Offer),
-    /// Provider, before its `QueryEnd`: for each omission in that, the values that are left out.
-    Omitted(Vec<Digest>),
+    /// Provider, before its `QueryEnd`: what it has counted without sending it.
+    Counts(Vec<Counts>),
     /// Light node: what its saved screen holds, and should hold.
     Screen(Box<ScreenRequest>),
     /// Provider: how that must change.

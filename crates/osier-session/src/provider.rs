@@ -350,7 +350,7 @@ impl ProviderSession {
             | Message::Version(_)
             | Message::Audit(_)
             | Message::Offer(_)
-            | Message::Omitted(_)
+            | Message::Counts(_)
             | Message::Audited(_)
             | Message::Screen(_)
             | Message::ScreenChange(_)

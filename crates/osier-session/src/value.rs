@@ -5,10 +5,12 @@
 //! | this one | a value, and the values of one subject |
 //! | `lookup` | which of a subject's values an answer has |
 //! | `share` | how its members share the room in it |
+//! | `reactions` | how many of each reaction a message has |
 //! | `latest` | which stored values a new one must be dated after |
 
 mod latest;
 mod lookup;
+mod reactions;
 mod share;
 #[cfg(test)]
 mod tests;
@@ -25,8 +27,9 @@ use osier_view::{Lsn, Mark, ValueRow};
 pub use self::{
     latest::LatestValues,
     lookup::{Lookup, ValueQuery, withheld_labels},
+    reactions::{Reactions, count_reactions},
 };
-use crate::refresh::Digest;
+use crate::{refresh::Digest, thread::ReplyCount};
 
 /// An entry with a valid label.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,6 +51,10 @@ pub struct ValueSet {
     pub omitted_digest: Option<Digest>,
     /// The newest of them that had no room. If no value is left out, the newest entry that is.
     pub older: Option<Mark>,
+    /// Those among the values of a message that are left out.
+    pub omitted_reactions: Reactions,
+    /// To a message, as a provider has counted them.
+    pub replies: ReplyCount,
 }
 
 /// What one provider has of the subjects that it was asked about.
@@ -56,6 +63,8 @@ pub struct Subjects {
     pub sets: BTreeMap<SubjectId, Arc<ValueSet>>,
     /// The topic's values that have come without their label, and so may be about any subject.
     pub withheld_labels: u64,
+    /// Whether it has counted reactions and replies, which release 0.3.0 does not.
+    pub has_counts: bool,
 }
 
 impl Labelled {
@@ -152,6 +161,12 @@ impl ValueSet {
     }
 
     pub fn bytes(&self) -> usize {
-        self.slots.values().map(Labelled::size).sum()
+        let listed: usize = self.slots.values().map(Labelled::size).sum();
+        listed
+            + self
+                .omitted_reactions
+                .keys()
+                .map(String::len)
+                .sum::<usize>()
     }
 }

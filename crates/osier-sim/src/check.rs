@@ -11,7 +11,7 @@
 //! | `cache` | what a light node keeps and drops |
 //! | `conservation` | what leaves a log is not destroyed, and returns to an archive that has lost it |
 //! | `false_alarm` | they need no person for that, unless something is lost |
-//! | `value` | the values on a proven screen |
+//! | `value` | the values, reactions and numbers of replies on a proven screen |
 //! | `roster`, `exclusion` | a closed space's records, and what a removal ends |
 //! | `exemption` | lists what they all let pass, and why |
 
@@ -113,6 +113,8 @@ pub(crate) struct Checks {
     grants: BTreeMap<(NodeIndex, TopicId), Grants>,
     /// Every entry that any node tried to commit.
     known: BTreeMap<EntryHash, EntryInfo>,
+    /// The replies among them.
+    pub(crate) threads: BTreeMap<EntryHash, osier_core::Thread>,
     /// The values among them.
     pub(crate) values: BTreeMap<EntryHash, osier_session::Labelled>,
     /// Entries that a revocation removed on at least one node.

@@ -24,8 +24,9 @@ pub enum Feature {
     FirstTrusted,
     Majority,
     Quorum,
-    /// One is proven, like the next two.
+    /// One is proven, like the next three.
     Timeline,
+    Thread,
     Values,
     UnreadCount,
     Retraction,

@@ -8,7 +8,7 @@
 //! | `link`, `session`, `send`, `receive`, `swarm` | connections, sessions, streams and gossip |
 //! | `lifecycle`, `inject`, `mishap`, `operator` | what happens to nodes, and what people do to them |
 //! | `space`, `task` | a closed space, and the calls that take several steps |
-//! | `announce`, `claim`, `pending`, `relay`, `timeline`, `screen`, `offline`, `value`, `unread`, `retraction` | feeds the checks |
+//! | `announce`, `claim`, `pending`, `relay`, `timeline`, `screen`, `offline`, `value`, `thread`, `unread`, `retraction` | feeds the checks |
 //! | `probe`, `meter`, `usage` | shows scenarios and `reach` what has happened |
 //! | `flaw` | deliberate bugs that the checks must find |
 
@@ -42,6 +42,7 @@ mod session;
 mod space;
 mod swarm;
 mod task;
+mod thread;
 mod timeline;
 mod unread;
 mod usage;

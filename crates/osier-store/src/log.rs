@@ -189,8 +189,7 @@ pub(crate) fn item(
     let Some(row) = log.get(&key::log(topic, lsn))? else {
         return Ok(None);
     };
-    let mut rest = row.value();
-    if let Some(stub) = Stub::decode(rest)? {
+    if let Some(stub) = Stub::decode(row.value())? {
         if stub.gone.contains_key(&item) {
             return Ok(None);
         }
@@ -201,17 +200,44 @@ pub(crate) fn item(
             .and_then(Item::bytes)
             .cloned());
     }
-    let (_, _, count) = preamble(&mut rest).ok_or(Cause::Damaged(WHAT))?;
+    let location = ItemLocation { topic, lsn, item };
+    local_item(body, location, row.value(), usize::MAX)
+}
+
+/// See [`osier_view::View::small_item`].
+pub(crate) fn small_item(
+    log: &impl Scan<12, Blob>,
+    body: &impl Scan<14, Blob>,
+    location: ItemLocation,
+    bytes_max: usize,
+) -> Result<Option<Vec<u8>>> {
+    match log.get(&key::log(location.topic, location.lsn))? {
+        Some(row) if Stub::decode(row.value())?.is_none() => {
+            Ok(local_item(body, location, row.value(), bytes_max)?.map(Vec::from))
+        }
+        _ => Ok(None),
+    }
+}
+
+fn local_item(
+    body: &impl Scan<14, Blob>,
+    ItemLocation { topic, lsn, item }: ItemLocation,
+    mut row: &[u8],
+    bytes_max: usize,
+) -> Result<Option<Bytes>> {
+    let (_, _, count) = preamble(&mut row).ok_or(Cause::Damaged(WHAT))?;
     if item >= count {
         return Ok(None);
     }
-    let stored = std::iter::from_fn(|| next_item(&mut rest)).nth(item.into());
+    let stored = std::iter::from_fn(|| next_item(&mut row)).nth(item.into());
     match stored.ok_or(Cause::Damaged(WHAT))? {
-        StoredItem::Inline(bytes) => Ok(Some(Bytes::copy_from_slice(bytes))),
-        StoredItem::External(length) => {
+        StoredItem::Inline(bytes) if bytes.len() <= bytes_max => {
+            Ok(Some(Bytes::copy_from_slice(bytes)))
+        }
+        StoredItem::External(length) if length <= bytes_max => {
             check_length(read_body(body, &key::body(topic, lsn, item))?, length).map(Some)
         }
-        StoredItem::Absent(_) => Ok(None),
+        _ => Ok(None),
     }
 }
 

@@ -17,7 +17,9 @@ use crate::{
     acl::{access, quarantine, revoke},
     error::{Cause, Result, view},
     index::order::view::OrderView,
-    log, offload,
+    log,
+    log::item::ItemLocation,
+    offload,
     retention::moderation,
     schema,
     schema::{
@@ -140,6 +142,22 @@ impl View for Snapshot {
         };
         let (header, _) = view("reading an entry", || self.tables.header_at(self.no, lsn))?;
         Ok(Some(header))
+    }
+
+    fn small_item(
+        &self,
+        position: Lsn,
+        number: u16,
+        bytes_max: usize,
+    ) -> Result<Option<Vec<u8>>, ViewError> {
+        let location = ItemLocation {
+            topic: self.no,
+            lsn: position,
+            item: number,
+        };
+        view("reading an item", || {
+            log::small_item(&self.tables.log, &self.tables.body, location, bytes_max)
+        })
     }
 
     fn log(&self, after: Lsn, entries_max: usize, bytes_max: usize) -> Result<LogPage, ViewError> {

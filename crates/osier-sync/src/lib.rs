@@ -86,7 +86,8 @@ pub use session_driver::{Capacity, SessionAction, SessionCommand, SessionDriver,
 pub use sleep::has_slept;
 pub use space::{RosterCommand, TermPlan, further_devices};
 pub use timeline::{
-    Composer, Composition, Message, Messages, News, Removal, RevokedWriters, Scope, TimelineId,
-    TimelineState, TimelineVerdict, Unproven, Value, Values, ValuesDue, Wanted, horizon,
+    Composer, Composition, Message, Messages, News, Reaction, Removal, RevokedWriters, Scope,
+    TimelineId, TimelineState, TimelineVerdict, Unproven, Value, Values, ValuesDue, Wanted,
+    horizon,
 };
 pub use trickle::Trickle;

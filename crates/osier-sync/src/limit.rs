@@ -28,6 +28,10 @@ pub const PUBLISHES_WAITING_MAX: usize = 1024;
 /// Local entries per commit: at most about a second of signing.
 pub const PUBLISH_COMMIT_ENTRIES_MAX: usize = 8192;
 
+/// Messages of one commit that share a date. The next are dated a millisecond later. Signing so many takes longer than
+/// that, so the dates do not run ahead of the clock.
+pub const MESSAGES_PER_MILLISECOND_MAX: usize = 128;
+
 /// How long a claim waits for a running session that would satisfy it: a few slow round trips.
 pub const CLAIM_WAIT_MAX: Duration = Duration::from_secs(5);
 

@@ -5,14 +5,17 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use osier_core::{
-    Entry, EntryDraft, EntryHash, Head, KeyedWrite, Kind, NodeSecret, Seq, Timestamp, TopicId,
-    Verified, WriteKey,
+    Entry, EntryDraft, EntryHash, Head, KeyedWrite, Kind, NodeSecret, Seq, Thread, Timestamp,
+    TopicId, Verified, WriteKey,
 };
 use osier_status::CommandError;
 
 use crate::{
     input::CommandId,
-    limit::{DEPS_TRACKED_MAX, PUBLISH_COMMIT_ENTRIES_MAX, PUBLISHES_WAITING_MAX},
+    limit::{
+        DEPS_TRACKED_MAX, MESSAGES_PER_MILLISECOND_MAX, PUBLISH_COMMIT_ENTRIES_MAX,
+        PUBLISHES_WAITING_MAX,
+    },
 };
 
 /// A publish command, with one list of items per entry.
@@ -33,6 +36,34 @@ pub(crate) type Writes = Vec<(CommandId, Vec<EntryHash>)>;
 struct InFlight {
     tip: Option<(Seq, EntryHash)>,
     commands: Writes,
+}
+
+/// Spreads the messages of one commit over milliseconds, because nodes fetch, keep and prune those whole (`TML-17`).
+#[derive(Debug, Default)]
+struct Dates {
+    latest: Timestamp,
+    /// The messages that are dated `latest`.
+    messages: usize,
+}
+
+impl Dates {
+    fn next(&mut self, kind: Kind, earliest: Timestamp) -> Timestamp {
+        if kind == Kind::VALUE {
+            return earliest.max(self.latest);
+        }
+        if !kind.is_message() {
+            return earliest;
+        }
+        let is_full = self.messages == MESSAGES_PER_MILLISECOND_MAX;
+        let free = Timestamp::from_millis(self.latest.as_millis().saturating_add(is_full.into()));
+        let time = earliest.max(free);
+        if time > self.latest {
+            self.messages = 0;
+        }
+        self.latest = time;
+        self.messages += 1;
+        time
+    }
 }
 
 type Signed = (CommandId, Vec<Verified<Entry>>);
@@ -153,17 +184,20 @@ impl OwnChain {
         }
         let mut tip = self.tip;
         let mut commands = Vec::new();
+        let mut dates = Dates::default();
         while written.entries.len() < PUBLISH_COMMIT_ENTRIES_MAX
             && let Some(write) = self.waiting.pop_front()
         {
-            let key = write.key;
+            let (key, kind) = (write.key, write.kind);
             let mut time = date(write.kind).max(write.not_before.unwrap_or_default());
             if write.kind == Kind::CONTROL {
                 time = time.max(self.latest_record);
             }
-            match self.sign(write, &mut tip, secret, time) {
+            match self.sign(write, &mut tip, secret, (time, &mut dates)) {
                 Ok((command, entries)) => {
-                    let hashes: Vec<_> = entries.iter().map(|entry| entry.hash()).collect();
+                    // The caller knows nothing of the pointers before its replies.
+                    let asked = entries.iter().filter(|entry| entry.header().kind() == kind);
+                    let hashes: Vec<_> = asked.map(|entry| entry.hash()).collect();
                     if let (Some(key), Some((last, _))) = (key, tip) {
                         written.keyed.push(KeyedWrite {
                             key,
@@ -189,7 +223,7 @@ impl OwnChain {
         write: Write,
         tip: &mut Option<(Seq, EntryHash)>,
         secret: &NodeSecret,
-        wall: Timestamp,
+        (earliest, dates): (Timestamp, &mut Dates),
     ) -> Result<Signed, (CommandId, CommandError)> {
         let invalid = |cause: String| (write.command, CommandError::Invalid(cause));
         let named = if write.kind == Kind::NOSTR {
@@ -201,12 +235,7 @@ impl OwnChain {
         let deps: Vec<EntryHash> = latest.map(|head| head.hash).collect();
         let mut last = *tip;
         let mut entries = Vec::with_capacity(write.entries.len());
-        for items in write.entries {
-            let bytes: usize = items.iter().map(Bytes::len).sum();
-            if bytes > osier_core::limit::ENTRY_BODY_BYTES_MAX {
-                let cause = format!("an entry holds at most 1 MiB, not {bytes} bytes; split it");
-                return Err(invalid(cause));
-            }
+        let mut append = |kind, time, items: &mut dyn FnMut(Seq) -> Vec<Bytes>| {
             let seq = match last {
                 None => Seq::FIRST,
                 Some((seq, _)) => seq
@@ -218,15 +247,29 @@ impl OwnChain {
                 seq,
                 prev: last.map(|(_, hash)| hash),
                 deps: deps.clone(),
-                time: wall,
-                kind: write.kind,
-                items,
+                time,
+                kind,
+                items: items(seq),
             };
             let entry = draft
                 .sign(secret)
                 .map_err(|error| invalid(error.to_string()))?;
             last = Some((seq, entry.hash()));
             entries.push(entry);
+            Ok(())
+        };
+        for mut items in write.entries {
+            let bytes: usize = items.iter().map(Bytes::len).sum();
+            if bytes > osier_core::limit::ENTRY_BODY_BYTES_MAX {
+                let cause = format!("an entry holds at most 1 MiB, not {bytes} bytes; split it");
+                return Err(invalid(cause));
+            }
+            let time = dates.next(write.kind, earliest);
+            // It comes first, so that no cut of the chain keeps a reply without it (`THR-2`).
+            if let Some(thread) = Thread::of_draft(write.kind, &items) {
+                append(Kind::VALUE, time, &mut |seq| thread.pointer(seq, time))?;
+            }
+            append(write.kind, time, &mut |_| std::mem::take(&mut items))?;
         }
         *tip = last;
         Ok((write.command, entries))
@@ -302,6 +345,34 @@ mod tests {
         assert_eq!(chain.durable().len(), 2);
         chain.queue(write(4)).unwrap();
         assert_eq!(commit(&mut chain), [3]);
+    }
+
+    /// `TML-17`, `THR-2`.
+    #[test]
+    fn a_large_batch_is_spread_over_milliseconds_in_its_order() {
+        let mut chain = OwnChain::new(topic(), None, Timestamp::default());
+        let reply = vec![Bytes::from("text"), Thread(EntryHash::MIN).item()];
+        let entries = vec![reply; 2 * MESSAGES_PER_MILLISECOND_MAX];
+        chain
+            .queue(Write {
+                entries,
+                ..write(1)
+            })
+            .unwrap();
+        chain.queue(write(2)).unwrap();
+        let written = chain
+            .next_commit(&secret(1), |_| Timestamp::from_millis(5))
+            .entries;
+        let times: Vec<u64> = written
+            .iter()
+            .map(|entry| entry.header().time().as_millis())
+            .collect();
+        let with_pointers = 2 * MESSAGES_PER_MILLISECOND_MAX;
+        assert_eq!(
+            times,
+            [vec![5; with_pointers], vec![6; with_pointers], vec![7]].concat()
+        );
+        assert_eq!(chain.durable()[0].1[0], written[1].hash());
     }
 
     /// A node that was restored writes, and hears of its own later entries before that is on disk.

@@ -9,21 +9,26 @@
 
 mod compose;
 pub(crate) mod message;
+mod replies;
 mod stored;
 mod value;
 mod values;
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use osier_core::{Away, Duration, Entry, Instant, NodeId, Seq, StoreId, Timestamp, Verified};
+use osier_core::{
+    Away, Duration, Entry, Instant, NodeId, Seq, StoreId, Thread, Timestamp, Verified,
+};
 use osier_policy::Archived;
-use osier_session::{Anchor, Lsn, Mark, MarkRange, Subjects, UnreadCount, UnreadQuery, ValueQuery};
+use osier_session::{
+    Anchor, Lsn, Mark, MarkRange, MessageSet, Subjects, UnreadCount, UnreadQuery, ValueQuery,
+};
 use osier_status::DegradedReason;
 
 pub use self::{
     compose::{Composer, Composition, News},
     message::{Message, Removal, Unproven},
-    value::{Value, Values},
+    value::{Reaction, Value, Values},
 };
 use crate::{authors::Authors, limit::TIMELINE_CLOCK_TOLERANCE};
 
@@ -64,6 +69,8 @@ pub enum ValuesDue {
 pub enum Scope {
     Messages,
     MessagesWithValues,
+    /// Only the messages of a thread, with their values.
+    Replies(Thread),
     Values(Arc<ValueQuery>),
     /// Counted once, and not kept current.
     Unread(Arc<UnreadQuery>),
@@ -71,11 +78,24 @@ pub enum Scope {
 
 impl Scope {
     pub const fn has_values(&self) -> bool {
-        matches!(self, Self::MessagesWithValues | Self::Values(_))
+        matches!(
+            self,
+            Self::MessagesWithValues | Self::Replies(_) | Self::Values(_)
+        )
     }
 
     pub const fn has_messages(&self) -> bool {
-        matches!(self, Self::Messages | Self::MessagesWithValues)
+        matches!(
+            self,
+            Self::Messages | Self::MessagesWithValues | Self::Replies(_)
+        )
+    }
+
+    pub const fn message_set(&self) -> MessageSet {
+        match self {
+            Self::Replies(thread) => MessageSet::Thread(*thread),
+            _ => MessageSet::Topic,
+        }
     }
 }
 

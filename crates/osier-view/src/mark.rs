@@ -2,7 +2,7 @@
 
 use std::{fmt, str::FromStr};
 
-use osier_core::{Entry, EntryHash, NodeId, OrderKey, Timestamp};
+use osier_core::{Entry, EntryHash, EntryHeader, NodeId, OrderKey, Seq, Timestamp};
 use serde::{Deserialize, Serialize};
 
 /// Whether an entry is meant to be shown: application data or Nostr events.
@@ -31,8 +31,13 @@ pub struct MarkTextInvalid(String);
 impl Mark {
     /// The place of an entry.
     pub fn of(entry: &Entry) -> Self {
-        let header = entry.header();
-        Self::from_parts(entry.order_key(), header.author(), header.seq().get())
+        Self::of_header(entry.hash(), entry.header())
+    }
+
+    #[doc(hidden)]
+    pub fn of_header(hash: EntryHash, header: &EntryHeader) -> Self {
+        let time = header.time();
+        Self::from_parts(OrderKey { time, hash }, header.author(), header.seq().get())
     }
 
     #[doc(hidden)]
@@ -63,6 +68,11 @@ impl Mark {
     #[doc(hidden)]
     pub const fn author(&self) -> NodeId {
         self.author
+    }
+
+    #[doc(hidden)]
+    pub const fn seq(&self) -> Option<Seq> {
+        Seq::new(self.seq)
     }
 
     #[doc(hidden)]

@@ -142,6 +142,14 @@ pub trait View: Send {
     /// Reads an entry's header, and no large item.
     fn header(&self, hash: &EntryHash) -> Result<Option<EntryHeader>, ViewError>;
 
+    /// One item of the entry at a position, if it is on disk and has at most `bytes_max`. Reads no large item.
+    fn small_item(
+        &self,
+        position: Lsn,
+        number: u16,
+        bytes_max: usize,
+    ) -> Result<Option<Vec<u8>>, ViewError>;
+
     /// Reads the log from `after`, within both limits. The first entry may exceed `bytes_max`.
     fn log(&self, after: Lsn, entries_max: usize, bytes_max: usize) -> Result<LogPage, ViewError>;
 

@@ -19,13 +19,22 @@ impl Topic {
     /// # Errors
     /// If the key was used for other content, and as for [`Topic::publish`].
     pub async fn publish_once(&self, key: &str, entries: Vec<Bytes>) -> Result<Vec<EntryHash>> {
-        let key = WriteKey::new(key, &entries);
+        let entries = entries.into_iter().map(|bytes| vec![bytes]).collect();
+        self.publish_items_once(key, entries).await
+    }
+
+    pub(crate) async fn publish_items_once(
+        &self,
+        key: &str,
+        entries: Vec<Vec<Bytes>>,
+    ) -> Result<Vec<EntryHash>> {
+        let key = WriteKey::new(key, &entries.concat());
         // Spawned so that the key stays locked until its write is over, even if the caller gives up.
         let writing = osier_task::spawn(self.clone().write_once(key, entries));
         writing.await.map_err(|_| Error::Stopped)?
     }
 
-    async fn write_once(self, key: WriteKey, entries: Vec<Bytes>) -> Result<Vec<EntryHash>> {
+    async fn write_once(self, key: WriteKey, entries: Vec<Vec<Bytes>>) -> Result<Vec<EntryHash>> {
         let _guard = self.inner.key_locks[usize::from(key.name[0])].lock().await;
         let store = self.inner.store()?;
         let topic = self.id();
@@ -34,7 +43,6 @@ impl Topic {
             Some(_) => return Err(Error::KeyReused),
             None => {}
         }
-        let entries = entries.into_iter().map(|bytes| vec![bytes]).collect();
         let node = self.inner.node().await?;
         Ok(node
             .publish_with(topic, Kind::APPLICATION, entries, Some(key))

@@ -137,6 +137,7 @@ mod position;
 mod record;
 mod relay;
 mod replay;
+mod reply;
 mod resolve;
 mod retract;
 mod space;
@@ -193,7 +194,7 @@ pub use self::{
     },
     stream::Watch,
     timeline::{
-        Message, Pager, Place, Removal, TIMELINE_MESSAGES_MAX, Timeline, TimelineStatus,
+        Message, Pager, Place, Reaction, Removal, TIMELINE_MESSAGES_MAX, Timeline, TimelineStatus,
         TimelineUpdate, Unproven, Window,
     },
     topic::{Topic, TopicInfo, Trusted},

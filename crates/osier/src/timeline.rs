@@ -17,7 +17,7 @@ use std::{collections::VecDeque, sync::Arc};
 use osier_core::{Entry, EntryHash, Verified};
 use osier_session::stored_entry;
 use osier_sync::Wanted;
-pub use osier_sync::{Message, Removal, Unproven};
+pub use osier_sync::{Message, Reaction, Removal, Unproven};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 

@@ -351,7 +351,7 @@ impl Topic {
     ///         // Other kinds are the node's own records, such as grants.
     ///         Event::Entry { entry, .. } if entry.header().kind() == Kind::APPLICATION => {
     ///             // An item has no bytes if it was deleted.
-    ///             for bytes in entry.items().iter().filter_map(Item::bytes) {
+    ///             if let Some(bytes) = entry.items().first().and_then(Item::bytes) {
     ///                 messages.push(String::from_utf8_lossy(bytes).into_owned());
     ///             }
     ///         }

@@ -155,7 +155,7 @@ impl Topic {
 
     /// A value that names another author would outlive the retraction of its message. Only the store is asked,
     /// because a mark must work offline.
-    async fn check_mark(&self, mark: Mark) -> Result<()> {
+    pub(crate) async fn check_mark(&self, mark: Mark) -> Result<()> {
         let stored = self.read(move |view| stored_entry(view, &mark.hash()).map_err(Error::read));
         match stored.await? {
             Some(entry) if Mark::of(&entry) != mark || !entry.header().kind().is_message() => {

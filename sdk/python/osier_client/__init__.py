@@ -14,6 +14,7 @@ from ._blocking.values import Values
 from ._core.error import OsierError
 from ._core.events import Disconnected, EphemeralEvent, RosterEvent, Space, SpaceEvent
 from ._core.messages import (
+    Reaction,
     ReplayMessage,
     Sent,
     TimelineMessage,
@@ -49,6 +50,7 @@ __all__ = [
     "Message",
     "Osier",
     "OsierError",
+    "Reaction",
     "Replay",
     "ReplayMessage",
     "ReplayStatus",

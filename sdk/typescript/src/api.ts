@@ -35,6 +35,7 @@ export interface RawTimelineMessage {
   time_ms: number;
   kind: number;
   items: Item[];
+  reply_to?: string;
   mark: string;
   removed: Removal | null;
   unsaved_bytes?: number;
@@ -44,6 +45,17 @@ export interface RawTimelineMessage {
   undelivered?: boolean;
   values?: RawValue[];
   value_totals?: ValueTotals;
+  reactions?: Reaction[];
+  replies?: number;
+}
+
+/** How many people have reacted to a message in one way. */
+export interface Reaction {
+  /** What follows `reaction/` in the key of their values. */
+  name: string;
+  count: number;
+  /** Whether this node's member is among them. */
+  own: boolean;
 }
 
 export interface RawValue {

@@ -7,6 +7,7 @@ export type {
   JoinRole,
   Leftover,
   Message,
+  Reaction,
   Removal,
   Role,
   Roster,

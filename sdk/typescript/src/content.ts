@@ -1,6 +1,6 @@
 // Converts between the API's items and an app's text and bytes.
 
-import type { Entry, Item, RawTimelineMessage, RawValue, Removal, ValueTotals } from "./api.js";
+import type { Entry, Item, RawTimelineMessage, RawValue, Reaction, Removal, ValueTotals } from "./api.js";
 import { invalidInput } from "./error.js";
 import { wellFormed } from "./text.js";
 
@@ -31,6 +31,8 @@ export interface TopicMessage extends Payload {
   items: Item[];
   /** Why the message has no content, or null if it has. */
   removed: Removal | null;
+  /** The hash of the message that it replies to. A retraction erases that too. */
+  reply_to?: string;
 }
 
 export interface TimelineMessage extends TopicMessage {
@@ -50,6 +52,10 @@ export interface TimelineMessage extends TopicMessage {
   values?: Value[];
   /** Present with `values`. */
   value_totals?: ValueTotals;
+  /** With `values`, unless an archive is of release 0.3.0: its reactions, the commonest first. */
+  reactions?: Reaction[];
+  /** Likewise: how many replies it has that are not retracted. */
+  replies?: number;
 }
 
 /** What one node has set for a subject and a key. */
@@ -95,12 +101,12 @@ export function isMessage({ kind }: Pick<Entry, "kind">): boolean {
 }
 
 export function topicMessage(entry: Entry): TopicMessage {
-  const { hash, author, member, seq, time_ms, kind, items } = entry;
+  const { hash, author, member, seq, time_ms, kind, items, reply_to } = entry;
   const payload = decode(items);
   const removed = payload.bytes ? null : removal(kind, items);
   const person = personOf(entry);
   const message = { hash, author, person, seq, time_ms, kind, items, removed, ...payload };
-  return member ? { ...message, member } : message;
+  return { ...message, ...(member && { member }), ...(reply_to && { reply_to }) };
 }
 
 export function timelineMessage({ values, ...raw }: RawTimelineMessage): TimelineMessage {

@@ -93,7 +93,7 @@ export class WriteQueue {
       const error = `${this.#open.size} writes of ${this.#length} characters wait for the node`;
       throw new OsierError(error, "await some before you write more", undefined, "queue_full");
     }
-    const isMergeable = "entries" in content && content.key === undefined && !content.force;
+    const isMergeable = "entries" in content && isPlain(content);
     const reply = new Promise<unknown>((resolve, reject) => {
       const write = { lane, isNamed, content, length, isMergeable, isSent: false, resolve, reject };
       this.#open.add(write);
@@ -195,6 +195,10 @@ export class WriteQueue {
     if (this.#open.delete(write)) this.#length -= write.length;
     if (this.#isClosed && this.isEmpty) this.#drained.abort();
   }
+}
+
+function isPlain({ key, force, replyTo }: Publication): boolean {
+  return key === undefined && !force && replyTo === undefined;
 }
 
 /** How many of the first writes go into one request. */

@@ -10,8 +10,10 @@ export type TimelineOptions = (
   | { newest?: number; around?: undefined; size?: undefined }
   | { around: string; size?: number; newest?: undefined }
 ) & {
-  /** Brings each message's values too, such as edits and reactions, under the same proof. */
+  /** Brings each message's values too, and counts its reactions and replies, under the same proof. */
   values?: boolean;
+  /** Takes only the replies to the message with this hash or mark, with their values. */
+  thread?: string;
 };
 
 export interface TimelineView {
@@ -37,7 +39,8 @@ export class Timeline extends Handle {
       type: "timeline",
       opening: { messages: [], status: OPENING, live: [] },
       path: ({ messages, status }) => {
-        const query = { ...reopening(options, messages, status), values: options.values };
+        const { values, thread } = options;
+        const query = { ...reopening(options, messages, status), values, thread };
         return withQuery(`${topicPath(topic)}/timeline`, query);
       },
       apply: (view, update, isFirst) => ({

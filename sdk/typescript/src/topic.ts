@@ -59,6 +59,8 @@ export interface PublishOptions {
    * the first call's result and writes nothing. It has 1 to 128 bytes.
    */
   key?: string;
+  /** Makes it a reply to the message with this hash or mark. */
+  replyTo?: string;
 }
 
 /** `before` and `after` take a hash or a mark. Without either, the page is the newest one. */
@@ -70,6 +72,8 @@ export interface PageOptions {
   local?: boolean;
   /** Brings each message's values too, under the same proof. */
   values?: boolean;
+  /** Takes only the replies to the message with this hash or mark, with their values. */
+  thread?: string;
 }
 
 export interface UnreadOptions {
@@ -197,9 +201,11 @@ export class TopicHandle extends Handle {
   }
 
   /** Reads one page, once the node has proven it or has failed to. `status` says which. */
-  async messages({ limit, before, after, local, values }: PageOptions = {}): Promise<Page> {
+  async messages(options: PageOptions = {}): Promise<Page> {
     type RawPage = Omit<Page, "messages"> & { messages: RawTimelineMessage[] };
-    const path = withQuery(`${this.#path}/messages`, { limit, before, after, local, values });
+    const { limit, before, after, local, values, thread } = options;
+    const query = { limit, before, after, local, values, thread };
+    const path = withQuery(`${this.#path}/messages`, query);
     const page = await this.#transport.request<RawPage>("GET", path);
     return { ...page, messages: page.messages.map(timelineMessage) };
   }
@@ -280,10 +286,10 @@ export async function publish(
   writes: WriteQueue,
   topic: string,
   contents: Content[],
-  { force = false, key }: PublishOptions,
+  { force = false, key, replyTo }: PublishOptions,
 ): Promise<string[]> {
   const entries = contents.map(encode);
   // A null from JavaScript would reach the node as no key, and a retry would then write twice.
   const ownKey = key === undefined || key === null ? undefined : wellFormed(key);
-  return writes.publish(topic, { entries, force, key: ownKey });
+  return writes.publish(topic, { entries, force, key: ownKey, replyTo: replyTo ?? undefined });
 }

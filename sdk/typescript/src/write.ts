@@ -31,17 +31,18 @@ export interface Publication {
   force: boolean;
   /** The app's own key. */
   key: string | undefined;
+  replyTo: string | undefined;
 }
 
 /** Appends entries once, and returns their hashes. `newKey` serves if the app has given none. */
 export async function sendEntries(
   transport: Transport,
   topic: string,
-  { entries, force, key }: Publication,
+  { entries, force, key, replyTo }: Publication,
   newKey: string,
 ): Promise<string[]> {
   type Written = { hashes: string[] };
-  const path = withQuery(`${topicPath(topic)}/entries`, { force });
+  const path = withQuery(`${topicPath(topic)}/entries`, { force, reply_to: replyTo });
   const plain: Change = { method: "POST", path, body: { entries } };
   const keyed: Change = { ...plain, body: { entries, key: key ?? newKey }, isRepeatable: true };
   try {

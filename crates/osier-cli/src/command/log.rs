@@ -10,7 +10,7 @@ use crate::{
 };
 
 pub(crate) fn run(context: &Context, args: &LogArgs) -> Result {
-    if args.tail.is_some() || args.before.is_some() {
+    if args.tail.is_some() || args.before.is_some() || args.thread.is_some() {
         return message::tail(context, args);
     }
     let out = context.out;
@@ -90,6 +90,7 @@ mod tests {
             follow,
             tail: None,
             before: None,
+            thread: None,
         }
     }
 

@@ -19,6 +19,7 @@ pub(crate) fn tail(context: &Context, args: &LogArgs) -> Result {
     let mut query = Vec::new();
     query.extend(args.tail.map(|count| format!("limit={count}")));
     query.extend((args.before.iter()).map(|before| format!("before={}", escape(before.trim()))));
+    query.extend((args.thread.iter()).map(|parent| format!("thread={}", escape(parent.trim()))));
     let path = format!("{}/messages?{}", topic_path(&args.topic), query.join("&"));
     let page: MessagePage = context.connect()?.get(&path)?;
     for message in &page.messages {
@@ -37,7 +38,7 @@ fn line(out: Output, message: &TimelineMessage) -> String {
     let content = match (&message.removed, message.unsaved_bytes) {
         (_, Some(bytes)) => format!("({bytes} bytes, not saved on this node)"),
         (Some(why), None) => format!("({why})"),
-        (None, None) => text::content(&message.items),
+        (None, None) => text::content(&message.items, message.reply_to.as_ref()),
     };
     format!("{time} {hash} {}  {content}", message.author.short())
 }

@@ -15,7 +15,7 @@ use self::source::InputSource;
 use super::Context;
 use crate::{
     args::PublishArgs,
-    client::{Client, topic_path},
+    client::{Client, escape, topic_path},
     exit::Exit,
     failure::{Failure, Result},
     text,
@@ -42,8 +42,10 @@ pub(crate) fn run(context: &Context, args: &PublishArgs) -> Result {
     if source == InputSource::Stdin && io::stdin().is_terminal() {
         out.note("reading standard input; Ctrl-D ends it");
     }
-    let query = if args.force { "?force=true" } else { "" };
-    let path = format!("{}/entries{query}", topic_path(&args.topic));
+    let mut query = Vec::from_iter(args.force.then(|| "force=true".to_owned()));
+    query
+        .extend((args.reply_to.iter()).map(|parent| format!("reply_to={}", escape(parent.trim()))));
+    let path = format!("{}/entries?{}", topic_path(&args.topic), query.join("&"));
     let (is_nostr, (count, last)) = if args.lines {
         let start = input.fill_buf().map_err(|error| read_failed(&error))?;
         (

@@ -65,7 +65,7 @@ fn line(out: Output, value: &Value) -> String {
     let time = out.paint(Tone::Faint, osier_api::time(value.time_ms));
     let hash = out.paint(Tone::Faint, &value.hash);
     let key = text::one_line(&value.key);
-    let content = text::content(slice::from_ref(&value.item));
+    let content = text::content(slice::from_ref(&value.item), None);
     let author = value.author.short();
     let pending = if value.pending { "  (pending)" } else { "" };
     format!("{time} {hash} {author}  {key} = {content}{pending}")

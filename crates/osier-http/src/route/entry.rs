@@ -8,11 +8,11 @@ use axum::{
     http::{StatusCode, header},
 };
 use bytes::Bytes;
-use osier::{CausalMark, Order, TimeMark, Topic};
+use osier::{CausalMark, Order, Place, TimeMark, Topic};
 use osier_api::{Draft, EntryPage, PageQuery, Publish, PublishQuery, Written, hex};
 use tokio::sync::{RwLock, RwLockReadGuard};
 
-use super::event;
+use super::{event, message::place};
 use crate::{
     code,
     error::{ApiError, ApiResult, invalid},
@@ -130,17 +130,18 @@ async fn write(
 ) -> ApiResult<Written> {
     // Read the body before locking, so that a slow client cannot block other writers.
     let content = Content::of(request).await?;
+    let parent = query.reply_to.as_deref().map(place).transpose()?;
     if query.force == Some(true) {
         topic.allow_writes().await?;
     }
     let Some(expected) = query.own_seq else {
-        return append(&topic, content, Some(&shared.writes)).await;
+        return append(&topic, (content, parent), Some(&shared.writes)).await;
     };
     let content = content.buffered().await?;
     let _writing = shared.writes.write().await;
     let found = topic.info().await?.own_seq;
     if found == expected {
-        return append(&topic, content, None).await;
+        return append(&topic, (content, parent), None).await;
     }
     let error = format!("this node has written {found} entries to the topic, not {expected}");
     let hint = "read what it wrote since, and send what is missing";
@@ -150,18 +151,23 @@ async fn write(
 /// `writes` is `None` if the caller already holds the lock.
 async fn append(
     topic: &Topic,
-    content: Content,
+    (content, parent): (Content, Option<Place>),
     writes: Option<&RwLock<()>>,
 ) -> ApiResult<Written> {
     let (entries, key) = match content {
+        Content::Lines(_) if parent.is_some() => {
+            let hint = "send it as application/json or application/octet-stream";
+            return Err(ApiError::bad("a body of lines cannot be a reply", hint));
+        }
         Content::Lines(body) => return lines::append(topic, body, writes).await,
         Content::Entries(entries, key) => (entries, key),
     };
     check_sizes(&entries)?;
     let _writing = read_lock(writes).await;
-    let hashes = match key {
-        Some(key) => topic.publish_once(&key, entries).await?,
-        None => topic.publish_many(entries).await?,
+    let hashes = match (parent, key) {
+        (Some(parent), key) => topic.reply_many(parent, entries, key.as_deref()).await?,
+        (None, Some(key)) => topic.publish_once(&key, entries).await?,
+        (None, None) => topic.publish_many(entries).await?,
     };
     Ok(Written::Hashes {
         hashes: hashes.iter().map(hex).collect(),

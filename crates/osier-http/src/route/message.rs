@@ -34,8 +34,8 @@ pub(crate) async fn page(
             return Err(ApiError::bad(error, "use one of them"));
         }
     };
-    let with_values = query.values == Some(true);
-    let mut timeline = topic.timeline(values_if(with_values, window)).await?;
+    let (window, with_values) = with_options(window, query.values, query.thread.as_deref())?;
+    let mut timeline = topic.timeline(window).await?;
     let update = if query.local == Some(true) {
         timeline.next().await.ok_or(osier::Error::Stopped)??
     } else {
@@ -125,12 +125,17 @@ pub(super) fn place(text: &str) -> ApiResult<Place> {
     text.parse().map_err(invalid("a message's hash works too"))
 }
 
-pub(super) const fn values_if(is_asked: bool, window: Window) -> Window {
-    if is_asked {
-        window.with_values()
-    } else {
-        window
-    }
+/// Also returns whether its messages have values.
+pub(super) fn with_options(
+    window: Window,
+    values: Option<bool>,
+    thread: Option<&str>,
+) -> ApiResult<(Window, bool)> {
+    Ok(match (thread, values) {
+        (Some(parent), _) => (window.in_thread(place(parent)?), true),
+        (None, Some(true)) => (window.with_values(), true),
+        (None, _) => (window, false),
+    })
 }
 
 pub(super) fn show(

@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 
 use super::{
     event::{self, Follow},
-    message::{place, show, status, values_if},
+    message::{place, show, status, with_options},
 };
 use crate::{
     error::{ApiError, ApiResult},
@@ -37,10 +37,9 @@ pub(crate) async fn stream(
     TopicParam(topic): TopicParam,
     Params(query): Params<TimelineQuery>,
 ) -> ApiResult<Response> {
-    let with_values = query.values == Some(true);
-    let timeline = topic
-        .timeline(values_if(with_values, window(&query)?))
-        .await?;
+    let (window, with_values) =
+        with_options(window(&query)?, query.values, query.thread.as_deref())?;
+    let timeline = topic.timeline(window).await?;
     let id = Osier::random_text()?;
     shared.pagers.lock().insert(id.clone(), timeline.pager());
     let follower = Follower {

@@ -5,10 +5,7 @@ use std::collections::BTreeMap;
 use osier_core::{Domain, Entry, Verified, encode_canonical};
 use osier_view::{Mark, MarkRange, Token, View, ViewError};
 
-use super::{
-    Anchor, Extent,
-    select::{messages_before, messages_from, stored_mark},
-};
+use super::{Anchor, Extent, select::MessageSet};
 use crate::limit::{EXCERPT_MESSAGES_MAX, EXCERPT_SIDE_BYTES};
 
 #[derive(Debug, Default)]
@@ -20,17 +17,21 @@ pub(super) struct Answer {
 }
 
 impl Answer {
-    pub(super) fn select(view: &dyn View, extent: &Extent) -> Result<Self, ViewError> {
+    pub(super) fn select(
+        view: &dyn View,
+        set: MessageSet,
+        extent: &Extent,
+    ) -> Result<Self, ViewError> {
         let anchor = match extent.anchor {
             Anchor::At(mark) => Some(mark),
-            Anchor::Message(hash) => stored_mark(view, &hash)?,
+            Anchor::Message(hash) => set.mark_of(view, &hash)?,
         };
         let Some(anchor) = anchor else {
             return Ok(Self::default());
         };
         let count = |asked: u32| asked.min(EXCERPT_MESSAGES_MAX) as usize;
-        let older = messages_before(view, anchor, count(extent.older), EXCERPT_SIDE_BYTES)?;
-        let newer = messages_from(view, anchor, count(extent.newer), EXCERPT_SIDE_BYTES)?;
+        let older = set.before(view, anchor, count(extent.older), EXCERPT_SIDE_BYTES)?;
+        let newer = set.from(view, anchor, count(extent.newer), EXCERPT_SIDE_BYTES)?;
         let oldest = older.messages.keys().next().copied().unwrap_or(anchor);
         let range = Some(MarkRange {
             from: older.next.map(|_| oldest),

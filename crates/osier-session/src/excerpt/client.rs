@@ -7,7 +7,7 @@ use osier_view::ViewError;
 
 use super::{
     answer::Answer,
-    query::Query,
+    query::{Counts, Query},
     verify::{End, verify},
 };
 use crate::{
@@ -19,7 +19,6 @@ use crate::{
     liveness::Moved,
     message::{Entries, Hello, Message},
     output::{ClientEnd, CutReason, SessionOutput},
-    refresh::Digest,
     session::{Interruption, Session},
     successors::{self, Links},
     version::RequestKind,
@@ -29,14 +28,14 @@ use crate::{
 pub struct ExcerptSession {
     config: ClientConfig,
     query: Query,
-    kind: RequestKind,
     /// What the local store has for the request.
     held: Answer,
     /// Only checks the form and the topic of each batch.
     intake: Intake,
     received: Vec<SignedEntry>,
     received_bytes: usize,
-    omitted: Vec<Digest>,
+    /// `None` in a wire version without them.
+    counts: Option<Vec<Counts>>,
     /// The marker, while the successors of some entries are awaited.
     marker: Option<End>,
     channel: Channel,
@@ -54,7 +53,9 @@ impl ExcerptSession {
     ) -> Result<Self, ViewError> {
         let view = config.source.view(config.topic)?;
         // The provider can stand in for what this node fails to read, as from its bucket.
-        let held = query.extent().map(|extent| Answer::select(&*view, extent));
+        let held = query
+            .extent()
+            .map(|extent| Answer::select(&*view, query.message_set(), extent));
         let held = held.and_then(Result::ok).unwrap_or_default();
         let request = match &query {
             Query::Messages(extent) => Message::Extent(*extent),
@@ -72,11 +73,10 @@ impl ExcerptSession {
             intake: Intake::new(config.topic, None),
             config,
             query,
-            kind,
             held,
             received: Vec::new(),
             received_bytes: 0,
-            omitted: Vec::new(),
+            counts: (kind == RequestKind::Values).then(Vec::new),
             marker: None,
             channel,
             is_over: false,
@@ -96,14 +96,13 @@ impl ExcerptSession {
             Message::Checkpoints(checkpoints) => self.channel.on_checkpoints(checkpoints)?,
             Message::Entries(batch) => self.on_entries(batch)?,
             Message::ExcerptEnd(signed) if is_plain => self.on_end(End::Excerpt(signed))?,
-            Message::Omitted(digests)
-                if self.kind == RequestKind::Values && self.omitted.is_empty() =>
-            {
-                self.omitted = digests;
+            Message::Counts(batch) if self.counts.is_some() => {
+                self.note_received(batch.iter().map(Counts::size).sum())?;
+                self.counts.get_or_insert_default().extend(batch);
             }
             Message::QueryEnd(end) if !is_plain => {
-                let omitted = std::mem::take(&mut self.omitted);
-                self.on_end(End::Query(end, omitted))?;
+                let counts = self.counts.take();
+                self.on_end(End::Query(end, counts))?;
             }
             Message::Refuse(refuse) if refuse.request == self.config.request => {
                 self.end(ClientEnd::Refused {
@@ -149,8 +148,13 @@ impl ExcerptSession {
     }
 
     fn on_entries(&mut self, batch: Entries) -> Result<(), Fault> {
-        self.received_bytes += batch.entries.iter().map(WireEntry::size).sum::<usize>();
+        self.note_received(batch.entries.iter().map(WireEntry::size).sum())?;
         self.received.extend(self.intake.parse(batch.entries)?);
+        Ok(())
+    }
+
+    fn note_received(&mut self, bytes: usize) -> Result<(), Fault> {
+        self.received_bytes += bytes;
         if self.received_bytes > EXCERPT_BYTES_MAX {
             return Err(Violation::TooManyEntries.into());
         }

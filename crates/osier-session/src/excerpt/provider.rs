@@ -6,9 +6,9 @@ use osier_core::{Instant, RequestId, Signed, WireEntry};
 use osier_view::{Token, View, ViewError};
 
 use super::{
-    ExcerptMarker,
+    ExcerptMarker, MessageSet,
     answer::Answer,
-    query::{Findings, MessageFindings, Query, QueryEnd, QueryMarker},
+    query::{Counts, Findings, MessageFindings, Query, QueryEnd, QueryMarker},
     select::stored_entry,
     values,
     verify::{gaps, sum_of},
@@ -16,12 +16,11 @@ use super::{
 use crate::{
     channel::Channel,
     fault::{Fault, Violation},
-    limit::EXCERPT_HOLES_MAX,
+    limit::{BATCH_BYTES_TARGET, EXCERPT_HOLES_MAX},
     liveness::Moved,
     message::{Hello, Message, Refuse},
     output::{ProviderEnd, SessionOutput},
     provider::ProviderConfig,
-    refresh::Digest,
     session::{Interruption, Session},
     successors::{self, without_items},
     transfer::take_batch,
@@ -45,7 +44,7 @@ enum State {
     AwaitingQuery,
     Sending {
         entries: VecDeque<WireEntry>,
-        omitted: Vec<Digest>,
+        counts: VecDeque<Counts>,
         end: Box<Message>,
     },
     Sent,
@@ -78,7 +77,7 @@ impl ExcerptProvider {
             }
         }
         let mut answer = match query.extent() {
-            Some(extent) => Answer::select(view, extent)?,
+            Some(extent) => Answer::select(view, query.message_set(), extent)?,
             None => Answer::default(),
         };
         let subjects = values::select(view, (query, self.kind), &mut answer, client)?;
@@ -92,20 +91,18 @@ impl ExcerptProvider {
         };
         let subjects = subjects.unwrap_or_default();
         if query.extent().is_some() {
-            findings.messages = Some(self.add_messages(view, &answer, &subjects, &mut entries)?);
+            let found = (query.message_set(), &answer);
+            findings.messages = Some(self.add_messages(view, found, &subjects, &mut entries)?);
         }
         entries.extend(values::all(&subjects).map(|value| value.entry().to_wire()));
         if let Query::Unread { query, .. } = query {
             findings.unread = Some(query.count(view, Some(self.config.store), client)?);
         }
-        let mut omitted = Vec::new();
-        if self.kind == RequestKind::Values {
-            omitted = values::omitted_digests(&subjects);
-        }
-        let end = Box::new(self.sign(query, findings, &omitted));
+        let counts = values::counts(&subjects);
+        let end = Box::new(self.sign(query, findings, &counts));
         Ok(State::Sending {
             entries,
-            omitted,
+            counts: counts.into(),
             end,
         })
     }
@@ -114,7 +111,7 @@ impl ExcerptProvider {
     fn add_messages(
         &self,
         view: &dyn View,
-        answer: &Answer,
+        (set, answer): (MessageSet, &Answer),
         subjects: &Subjects,
         entries: &mut VecDeque<WireEntry>,
     ) -> Result<MessageFindings, ViewError> {
@@ -124,7 +121,7 @@ impl ExcerptProvider {
         let values = values::all(subjects);
         let sent: BTreeSet<_> = values.map(|value| value.entry().hash()).collect();
         let mut holes = Vec::new();
-        for hash in gaps(&answer.messages).difference(&sent) {
+        for hash in gaps(set, &answer.messages).difference(&sent) {
             match stored_entry(view, hash)? {
                 // The header alone shows that an entry is no message of the range.
                 Some(entry) => entries.push_back(without_items(&entry)),
@@ -139,13 +136,13 @@ impl ExcerptProvider {
         })
     }
 
-    fn sign(&self, query: &Query, findings: Findings, omitted: &[Digest]) -> Message {
+    fn sign(&self, query: &Query, findings: Findings, counts: &[Counts]) -> Message {
         let binding = (self.config.topic, self.config.client, self.request);
         if let Query::Messages(_) = query {
             let marker = ExcerptMarker::new(binding, findings);
             return Message::ExcerptEnd(Signed::sign(&self.config.me, &marker));
         }
-        let marker = QueryMarker::new(binding, query, &findings, omitted);
+        let marker = QueryMarker::new(binding, query, &findings, counts);
         let marker = Signed::sign(&self.config.me, &marker);
         Message::QueryEnd(Box::new(QueryEnd { findings, marker }))
     }
@@ -179,6 +176,17 @@ impl ExcerptProvider {
             self.channel.push(SessionOutput::ProviderEnded(end));
         }
     }
+}
+
+/// As many as suit one frame.
+fn take_counts(counts: &mut VecDeque<Counts>) -> Vec<Counts> {
+    let mut batch = Vec::new();
+    let mut bytes = 0;
+    while let Some(next) = counts.pop_front_if(|_| bytes < BATCH_BYTES_TARGET) {
+        bytes += next.size();
+        batch.push(next);
+    }
+    batch
 }
 
 impl Session for ExcerptProvider {
@@ -230,7 +238,7 @@ impl Session for ExcerptProvider {
     fn poll_bulk(&mut self, now: Instant) -> Option<Message> {
         let State::Sending {
             entries,
-            omitted,
+            counts,
             end,
         } = &mut self.state
         else {
@@ -243,8 +251,8 @@ impl Session for ExcerptProvider {
         if let Some(batch) = take_batch(entries) {
             return Some(Message::Entries(batch));
         }
-        if !omitted.is_empty() {
-            return Some(Message::Omitted(std::mem::take(omitted)));
+        if !counts.is_empty() {
+            return Some(Message::Counts(take_counts(counts)));
         }
         let end = Message::clone(end);
         self.state = State::Sent;

@@ -2,17 +2,18 @@
 
 use osier_core::{
     Completeness, Domain, EntryHash, NodeId, Payload, RequestId, SessionId, SetSum, Signed,
-    SubjectId, TopicId, encode_canonical,
+    SubjectId, Thread, TopicId, encode_canonical,
 };
 use osier_view::{Mark, MarkRange, Summary};
 use serde::{Deserialize, Serialize};
 
-use super::Extent;
+use super::{Extent, MessageSet};
 use crate::{
     limit::{QUERY_MEMBERS_MAX, QUERY_MESSAGES_MAX},
     refresh::Digest,
+    thread::ReplyCount,
     unread::{UnreadCount, UnreadQuery},
-    value::ValueQuery,
+    value::{Reactions, ValueQuery},
     version::RequestKind,
 };
 
@@ -32,6 +33,8 @@ pub enum Query {
         query: UnreadQuery,
         with_grants: bool,
     },
+    /// Only the replies to this message, with their values.
+    Replies(EntryHash, Extent),
 }
 
 /// Ends the answer to a [`Query`]. The field order is the wire format.
@@ -79,6 +82,28 @@ pub struct Omission {
     pub older: Option<Mark>,
 }
 
+/// What a snapshot has of one subject, and does not send (`VAL-14`). The field order is the wire format.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Counts {
+    pub subject: SubjectId,
+    /// The current values that are left out.
+    pub omitted: Option<Digest>,
+    /// The reactions among those.
+    pub reactions: Reactions,
+    pub replies: ReplyCount,
+}
+
+impl Counts {
+    /// Roughly its bytes on the wire.
+    pub(super) fn size(&self) -> usize {
+        100 + self
+            .reactions
+            .keys()
+            .map(|name| name.len() + 12)
+            .sum::<usize>()
+    }
+}
+
 /// Signs a digest, because the findings may exceed an envelope, and the client knows the rest.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QueryMarker {
@@ -96,15 +121,26 @@ impl Query {
         match self {
             Self::Messages(_) => RequestKind::Excerpt,
             Self::Unread { .. } => RequestKind::Query,
-            Self::MessagesWithValues(_) | Self::ValuesOf(_) | Self::Values { .. } => {
-                RequestKind::Values
-            }
+            Self::MessagesWithValues(_)
+            | Self::ValuesOf(_)
+            | Self::Values { .. }
+            | Self::Replies(..) => RequestKind::Values,
+        }
+    }
+
+    /// The messages among which its extent chooses.
+    pub const fn message_set(&self) -> MessageSet {
+        match self {
+            Self::Replies(parent, _) => MessageSet::Thread(Thread(*parent)),
+            _ => MessageSet::Topic,
         }
     }
 
     pub const fn extent(&self) -> Option<&Extent> {
         match self {
-            Self::Messages(extent) | Self::MessagesWithValues(extent) => Some(extent),
+            Self::Messages(extent)
+            | Self::MessagesWithValues(extent)
+            | Self::Replies(_, extent) => Some(extent),
             Self::ValuesOf(_) | Self::Values { .. } | Self::Unread { .. } => None,
         }
     }
@@ -112,7 +148,9 @@ impl Query {
     /// As [`Extent::with_grants`].
     pub const fn with_grants(&self) -> bool {
         match self {
-            Self::Messages(extent) | Self::MessagesWithValues(extent) => extent.with_grants,
+            Self::Messages(extent)
+            | Self::MessagesWithValues(extent)
+            | Self::Replies(_, extent) => extent.with_grants,
             Self::ValuesOf(_) => false,
             Self::Values { with_grants, .. } | Self::Unread { with_grants, .. } => *with_grants,
         }
@@ -120,7 +158,9 @@ impl Query {
 
     pub const fn ask_for_grants(&mut self) {
         match self {
-            Self::Messages(extent) | Self::MessagesWithValues(extent) => extent.with_grants = true,
+            Self::Messages(extent)
+            | Self::MessagesWithValues(extent)
+            | Self::Replies(_, extent) => extent.with_grants = true,
             Self::ValuesOf(_) => {}
             Self::Values { with_grants, .. } | Self::Unread { with_grants, .. } => {
                 *with_grants = true;
@@ -135,7 +175,10 @@ impl Query {
             Self::Values { query, .. } => query.members.as_ref().is_none_or(|members| {
                 members.len() <= QUERY_MEMBERS_MAX && members.is_sorted_by(|a, b| a < b)
             }),
-            Self::Messages(_) | Self::MessagesWithValues(_) | Self::Unread { .. } => true,
+            Self::Messages(_)
+            | Self::MessagesWithValues(_)
+            | Self::Unread { .. }
+            | Self::Replies(..) => true,
         }
     }
 }
@@ -146,11 +189,11 @@ impl QueryMarker {
         (topic, requester, request): (TopicId, NodeId, RequestId),
         query: &Query,
         findings: &Findings,
-        omitted: &[Digest],
+        counts: &[Counts],
     ) -> Self {
         let mut bytes = encode_canonical(&(topic, requester, request, query, findings));
         // Without a length, so that an answer without them has the marker of wire version 9.
-        bytes.extend(omitted.iter().flat_map(encode_canonical));
+        bytes.extend(counts.iter().flat_map(encode_canonical));
         Self {
             digest: Domain::QueryDigest.hash(&[&bytes]),
         }

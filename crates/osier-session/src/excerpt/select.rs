@@ -5,15 +5,24 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
-use osier_core::{Entry, EntryHash, EntryHeader, OrderKey, SignedEntry, Verified, WireEntry};
+use osier_core::{Entry, EntryHash, EntryHeader, SignedEntry, Thread, Verified, WireEntry};
 use osier_reconcile::{Bound, Item};
 use osier_view::{Mark, View, ViewError, is_message};
+
+use crate::thread::Threads;
 
 /// The fewest entries that a step reads, so that a run of other records is passed quickly.
 const STEP_ENTRIES_MIN: u64 = 16;
 
 /// The most to which steps grow, which bounds their memory.
 const STEP_ENTRIES_MAX: u64 = 16_384;
+
+/// The messages that a timeline is a window on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MessageSet {
+    Topic,
+    Thread(Thread),
+}
 
 /// The messages next to a mark.
 #[derive(Debug, Default)]
@@ -30,8 +39,83 @@ enum Direction {
     Newer,
 }
 
-/// The last `count` messages before `mark`. Only the first may exceed `bytes_max`.
-pub fn messages_before(
+impl MessageSet {
+    pub fn contains(self, entry: &Entry) -> bool {
+        match self {
+            Self::Topic => is_message(entry),
+            Self::Thread(thread) => thread.contains(entry),
+        }
+    }
+
+    /// The last `count` before `mark`. Only the first may exceed `bytes_max`.
+    pub fn before(
+        self,
+        view: &dyn View,
+        mark: Mark,
+        count: usize,
+        bytes_max: usize,
+    ) -> Result<Selection, ViewError> {
+        match self {
+            Self::Topic => messages_before(view, mark, count, bytes_max),
+            Self::Thread(thread) => {
+                replies(view, thread, (Direction::Older, mark), (count, bytes_max))
+            }
+        }
+    }
+
+    /// The first `count` at or after `mark`. Only the first may exceed `bytes_max`.
+    pub fn from(
+        self,
+        view: &dyn View,
+        mark: Mark,
+        count: usize,
+        bytes_max: usize,
+    ) -> Result<Selection, ViewError> {
+        match self {
+            Self::Topic => messages_from(view, mark, count, bytes_max),
+            Self::Thread(thread) => {
+                replies(view, thread, (Direction::Newer, mark), (count, bytes_max))
+            }
+        }
+    }
+
+    /// The place of the stored one with this hash.
+    pub fn mark_of(self, view: &dyn View, hash: &EntryHash) -> Result<Option<Mark>, ViewError> {
+        let entry = stored_entry(view, hash)?.filter(|entry| self.contains(entry));
+        Ok(entry.map(|entry| Mark::of(&entry)))
+    }
+}
+
+/// Reads the index of the whole thread, and only the replies that it takes.
+fn replies(
+    view: &dyn View,
+    thread: Thread,
+    (direction, mark): (Direction, Mark),
+    (count, bytes_max): (usize, usize),
+) -> Result<Selection, ViewError> {
+    let mut older = Threads::new(view)?.replies(thread, None)?;
+    let newer = older.split_off(&mark);
+    let nearest_first: Vec<Mark> = match direction {
+        Direction::Older => older.into_keys().rev().collect(),
+        Direction::Newer => newer.into_keys().collect(),
+    };
+    let mut selection = Selection::default();
+    for place in nearest_first {
+        let entry = stored_entry(view, &place.hash())?;
+        if let Some(entry) =
+            entry.filter(|entry| thread.contains(entry) && Mark::of(entry) == place)
+        {
+            selection.insert(place, entry);
+            selection.trim(direction, count, bytes_max);
+        }
+        if selection.next.is_some() {
+            break;
+        }
+    }
+    Ok(selection)
+}
+
+fn messages_before(
     view: &dyn View,
     mark: Mark,
     count: usize,
@@ -53,7 +137,7 @@ pub fn messages_before(
     Ok(selection)
 }
 
-/// Like [`messages_before`], but reads no content, however large.
+/// Like [`MessageSet::before`], but reads no content, however large.
 pub(crate) fn headers_before(
     view: &dyn View,
     mark: Mark,
@@ -70,9 +154,7 @@ pub(crate) fn headers_before(
             let Some(header) = view.header(&hash)? else {
                 continue;
             };
-            let time = header.time();
-            let place =
-                Mark::from_parts(OrderKey { time, hash }, header.author(), header.seq().get());
+            let place = Mark::of_header(hash, &header);
             if header.kind().is_message() && place < mark {
                 let at = found.partition_point(|(other, _)| *other < place);
                 found.insert(at, (place, header));
@@ -84,8 +166,7 @@ pub(crate) fn headers_before(
     Ok(found)
 }
 
-/// The first `count` messages at or after `mark`. Only the first may exceed `bytes_max`.
-pub fn messages_from(
+fn messages_from(
     view: &dyn View,
     mark: Mark,
     count: usize,
@@ -205,11 +286,6 @@ fn without_values(view: &dyn View, ranks: Range<u64>) -> Result<Vec<Item>, ViewE
         items.retain(|item| values.binary_search(item).is_err());
     }
     Ok(items)
-}
-
-/// The mark of the stored message with this hash.
-pub fn stored_mark(view: &dyn View, hash: &EntryHash) -> Result<Option<Mark>, ViewError> {
-    Ok(message(view, hash)?.map(|(mark, _)| mark))
 }
 
 fn message(

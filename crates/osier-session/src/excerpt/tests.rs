@@ -160,11 +160,15 @@ fn a_selection_equals_a_slice_of_the_sorted_messages() {
         .unwrap();
     for (at, mark) in marks.iter().enumerate().step_by(5) {
         for (count, bytes_max) in [(0, 1), (1, 1), (7, 1 << 20), (60, 1 << 20), (500, 3_000)] {
-            let older = messages_before(&*view, *mark, count, bytes_max).unwrap();
+            let older = MessageSet::Topic
+                .before(&*view, *mark, count, bytes_max)
+                .unwrap();
             let start = at - older.messages.len();
             assert!(older.messages.keys().eq(&marks[start..at]));
             assert_eq!(older.next, start.checked_sub(1).map(|next| marks[next]));
-            let newer = messages_from(&*view, *mark, count, bytes_max).unwrap();
+            let newer = MessageSet::Topic
+                .from(&*view, *mark, count, bytes_max)
+                .unwrap();
             let end = at + newer.messages.len();
             assert!(newer.messages.keys().eq(&marks[at..end]));
             assert_eq!(newer.next, marks.get(end).copied());

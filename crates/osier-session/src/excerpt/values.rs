@@ -5,17 +5,17 @@ use std::{
     sync::Arc,
 };
 
-use osier_core::{NodeId, SetSum, SubjectId};
+use osier_core::{EntryHash, NodeId, SetSum, SubjectId, Thread};
 use osier_view::{LinkedDevices, Mark, View, ViewError};
 
 use super::{
     answer::Answer,
-    query::{Omission, Query, ValueFindings},
+    query::{Counts, Omission, Query, ValueFindings},
 };
 use crate::{
     fault::Violation,
     limit::EXCERPT_SIDE_BYTES,
-    refresh::Digest,
+    thread::{ReplyCount, Threads},
     value::{Labelled, Lookup, Subjects, ValueSet, withheld_labels},
     version::RequestKind,
 };
@@ -23,6 +23,7 @@ use crate::{
 /// Looks up the values of one answer.
 struct Search<'a> {
     view: &'a dyn View,
+    threads: Threads<'a>,
     members: LinkedDevices,
     reader: NodeId,
     kind: RequestKind,
@@ -41,17 +42,19 @@ pub(super) fn select(
     }
     let mut search = Search {
         view,
+        threads: Threads::new(view)?,
         members: view.linked_devices()?,
         reader,
         kind,
         found: Subjects {
             sets: BTreeMap::new(),
             withheld_labels: withheld_labels(view)?,
+            has_counts: kind == RequestKind::Values,
         },
     };
     match (query, answer.anchor) {
         // A message without its values would show a text that was edited, so both come or neither does.
-        (Query::MessagesWithValues(_), Some(anchor)) => {
+        (Query::MessagesWithValues(_) | Query::Replies(..), Some(anchor)) => {
             let marks = answer.messages.keys().copied();
             let (mut older, newer): (Vec<Mark>, Vec<Mark>) = marks.partition(|mark| *mark < anchor);
             older.reverse();
@@ -98,8 +101,15 @@ impl Search<'_> {
         if self.kind != RequestKind::Values {
             lookup = lookup.counting_erased_bytes();
         }
-        let set = place.insert(Arc::new(lookup.read(self.view, &self.members)?));
-        Ok(set.slots.values().map(|value| lookup.size_of(value)).sum())
+        let mut set = lookup.read(self.view, &self.members)?;
+        if set.message_author.is_some() && self.found.has_counts {
+            let thread = Thread(EntryHash::from_bytes(*lookup.subject.as_bytes()));
+            set.replies = self.threads.count(thread, self.reader)?;
+        }
+        let listed: usize = set.slots.values().map(|value| lookup.size_of(value)).sum();
+        let counted = counts_of(lookup.subject, &set).map_or(0, |counts| counts.size());
+        place.insert(Arc::new(set));
+        Ok(listed + counted)
     }
 }
 
@@ -110,7 +120,7 @@ pub(super) fn lookups<'a>(
     reader: NodeId,
 ) -> Vec<Lookup> {
     match query {
-        Query::MessagesWithValues(_) => messages
+        Query::MessagesWithValues(_) | Query::Replies(..) => messages
             .map(|mark| Lookup::of_message(mark.hash(), mark.author(), reader))
             .collect(),
         Query::ValuesOf(messages) => messages
@@ -144,10 +154,21 @@ pub(super) fn findings(subjects: &Subjects) -> ValueFindings {
     }
 }
 
-/// One for each omission in the [`findings`].
-pub(super) fn omitted_digests(subjects: &Subjects) -> Vec<Digest> {
-    let sets = subjects.sets.values();
-    sets.filter_map(|set| set.omitted_digest).collect()
+/// None for a client of release 0.3.0.
+pub(super) fn counts(subjects: &Subjects) -> Vec<Counts> {
+    let sets = subjects.sets.iter().filter(|_| subjects.has_counts);
+    sets.filter_map(|(subject, set)| counts_of(*subject, set))
+        .collect()
+}
+
+/// `None` if the listed values say it all.
+fn counts_of(subject: SubjectId, set: &ValueSet) -> Option<Counts> {
+    (!set.is_whole() || set.replies != ReplyCount::default()).then(|| Counts {
+        subject,
+        omitted: set.omitted_digest,
+        reactions: set.omitted_reactions.clone(),
+        replies: set.replies,
+    })
 }
 
 /// Sorts the authentic values by subject. Returns `None` if they are not those that the provider has signed
@@ -156,7 +177,7 @@ pub(super) fn verify(
     lookups: &[Lookup],
     received: Vec<Labelled>,
     findings: &ValueFindings,
-    digests: &[Digest],
+    counts: Option<Vec<Counts>>,
 ) -> Result<Option<Subjects>, Violation> {
     let mut sets: BTreeMap<SubjectId, ValueSet> = BTreeMap::new();
     for lookup in lookups {
@@ -166,17 +187,26 @@ pub(super) fn verify(
         let asked = sets.get_mut(&value.label().subject);
         asked.ok_or(Violation::UnaskedValue)?.merge(value);
     }
-    for (index, omission) in findings.partial.iter().enumerate() {
+    for omission in &findings.partial {
         let asked = sets.get_mut(&omission.subject);
         let set = asked.ok_or(Violation::UnaskedValue)?;
         set.omitted = omission.omitted;
-        set.omitted_digest = digests.get(index).copied();
         set.older = omission.older;
+    }
+    let has_counts = counts.is_some();
+    for counts in counts.unwrap_or_default() {
+        let set = sets
+            .get_mut(&counts.subject)
+            .ok_or(Violation::UnaskedValue)?;
+        set.omitted_digest = counts.omitted;
+        set.omitted_reactions = counts.reactions;
+        set.replies = counts.replies;
     }
     let sets = sets.into_iter();
     let subjects = Subjects {
         sets: sets.map(|(id, set)| (id, Arc::new(set))).collect(),
         withheld_labels: findings.withheld_labels,
+        has_counts,
     };
     let arrived: SetSum = all(&subjects).map(|value| value.entry().hash()).collect();
     Ok((arrived == findings.sum).then_some(subjects))

@@ -5,19 +5,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use osier_core::{
     Authenticity, Control, Entry, EntryHash, KeyCache, NodeId, SetSum, Signed, Verified,
 };
-use osier_view::{Mark, MarkRange, is_message};
+use osier_view::{Mark, MarkRange};
 
 use super::{
-    Anchor, ExcerptMarker, Extent,
+    Anchor, ExcerptMarker, Extent, MessageSet,
     answer::Answer,
-    query::{Query, QueryEnd, QueryMarker, ValueFindings},
+    query::{Counts, Query, QueryEnd, QueryMarker, ValueFindings},
     values,
 };
 use crate::{
     client::ClientConfig,
     fault::{Fault, Violation},
     output::{ClientEnd, CutReason},
-    refresh::Digest,
     unread::UnreadCount,
     value::{Labelled, Subjects},
 };
@@ -36,15 +35,15 @@ pub struct Excerpt {
 /// The last message of an answer.
 pub(super) enum End {
     Excerpt(Signed<ExcerptMarker>),
-    /// With the digests that came before it.
-    Query(Box<QueryEnd>, Vec<Digest>),
+    /// With the counts that came before it.
+    Query(Box<QueryEnd>, Option<Vec<Counts>>),
 }
 
 /// What the provider has signed for this request.
 struct Statement {
     marker: ExcerptMarker,
     values: Option<ValueFindings>,
-    omitted: Vec<Digest>,
+    counts: Option<Vec<Counts>>,
     unread: Option<UnreadCount>,
 }
 
@@ -81,12 +80,13 @@ pub(super) fn verify(
 ) -> Result<ClientEnd, Fault> {
     let statement = match end {
         End::Excerpt(signed) => open(config, signed)?,
-        End::Query(end, omitted) => open_query(config, query, *end, omitted)?,
+        End::Query(end, counts) => open_query(config, query, *end, counts)?,
     };
     let marker = statement.marker;
     if !judged.waiting.is_empty() {
         return Ok(cut(CutReason::Unauthentic));
     }
+    let set = query.message_set();
     let mut shown = BTreeSet::new();
     let mut messages = BTreeMap::new();
     let mut controls = Vec::new();
@@ -94,7 +94,7 @@ pub(super) fn verify(
     for entry in judged.verified {
         shown.insert(entry.hash());
         let mark = Mark::of(&entry);
-        if is_message(&entry) && marker.range.is_some_and(|range| range.contains(&mark)) {
+        if set.contains(&entry) && marker.range.is_some_and(|range| range.contains(&mark)) {
             messages.insert(mark, entry);
         } else if Control::of(&entry).is_some() {
             controls.push(entry);
@@ -120,7 +120,7 @@ pub(super) fn verify(
     if let Some(extent) = query.extent() {
         check_range(extent, marker.range, &messages)?;
     }
-    let mut open = gaps(&messages);
+    let mut open = gaps(set, &messages);
     open.retain(|hash| !shown.contains(hash) && !marker.holes.contains(hash));
     if !open.is_empty() {
         let open = open.len() as u64;
@@ -129,7 +129,7 @@ pub(super) fn verify(
     let mut subjects = None;
     if let Some(findings) = &statement.values {
         let lookups = values::lookups(query, messages.keys(), config.me);
-        subjects = values::verify(&lookups, labelled, findings, &statement.omitted)?;
+        subjects = values::verify(&lookups, labelled, findings, statement.counts)?;
         if subjects.is_none() {
             return Ok(cut(CutReason::Set));
         }
@@ -151,8 +151,15 @@ pub(super) fn sum_of(messages: &BTreeMap<Mark, Verified<Entry>>) -> SetSum {
     sum
 }
 
-/// The predecessors that the range skips between two messages of one author (`TML-5`).
-pub(super) fn gaps(messages: &BTreeMap<Mark, Verified<Entry>>) -> BTreeSet<EntryHash> {
+/// The predecessors that the range skips between two messages of one author (`TML-5`). A thread skips most of
+/// a chain, so its gaps show nothing.
+pub(super) fn gaps(
+    set: MessageSet,
+    messages: &BTreeMap<Mark, Verified<Entry>>,
+) -> BTreeSet<EntryHash> {
+    if set != MessageSet::Topic {
+        return BTreeSet::new();
+    }
     let held: BTreeSet<EntryHash> = messages.values().map(|entry| entry.hash()).collect();
     let mut lowest: BTreeMap<NodeId, u64> = BTreeMap::new();
     for entry in messages.values() {
@@ -187,7 +194,7 @@ fn open(config: &ClientConfig, signed: Signed<ExcerptMarker>) -> Result<Statemen
     Ok(Statement {
         marker,
         values: None,
-        omitted: Vec::new(),
+        counts: None,
         unread: None,
     })
 }
@@ -197,7 +204,7 @@ fn open_query(
     config: &ClientConfig,
     query: &Query,
     end: QueryEnd,
-    omitted: Vec<Digest>,
+    counts: Option<Vec<Counts>>,
 ) -> Result<Statement, Violation> {
     let QueryEnd {
         mut findings,
@@ -207,14 +214,21 @@ fn open_query(
     let binding = (config.topic, config.me, config.request);
     let is_answer = findings.messages.is_some() == query.extent().is_some()
         && findings.unread.is_some() == matches!(query, Query::Unread { .. });
-    if marker != QueryMarker::new(binding, query, &findings, &omitted) {
+    if marker
+        != QueryMarker::new(
+            binding,
+            query,
+            &findings,
+            counts.as_deref().unwrap_or_default(),
+        )
+    {
         Err(Violation::MarkerRequest)
     } else if !is_answer || !findings.completeness.is_well_formed() {
         Err(Violation::MarkerContent)
     } else {
         Ok(Statement {
             values: findings.values.take(),
-            omitted,
+            counts,
             unread: findings.unread,
             marker: ExcerptMarker::new(binding, findings),
         })

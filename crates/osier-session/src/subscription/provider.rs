@@ -3,7 +3,7 @@
 
 use std::{collections::VecDeque, sync::Arc};
 
-use osier_core::{Instant, SubjectId, TopicId, WireEntry};
+use osier_core::{EntryHash, Instant, SubjectId, Thread, TopicId, WireEntry};
 use osier_view::{Lsn, Source, View, ViewError};
 
 use super::{Advance, Interest, Listing, Notice, Update, notice::Notices};
@@ -15,6 +15,7 @@ use crate::{
     output::{ProviderEnd, SessionOutput},
     provider::ProviderConfig,
     session::{Interruption, Session},
+    thread::Threads,
     transfer::take_batch,
 };
 
@@ -88,8 +89,12 @@ impl SubscriptionProvider {
         if entries.len() < count as usize || bytes > UPDATE_BYTES_MAX {
             return Ok(Vec::new());
         }
+        let threads = Threads::new(&*view)?;
         for (_, entry) in &entries {
-            if has_earlier_values(&*view, entry, after)? {
+            let hash = entry.hash();
+            if has_earlier_values(&*view, hash, after)?
+                || threads.has_begun_by(Thread(hash), after)?
+            {
                 return Ok(Vec::new());
             }
         }
@@ -144,11 +149,11 @@ impl SubscriptionProvider {
     }
 }
 
-/// A subscriber keeps only the values of the messages that it has. So it lacks those that have arrived before
-/// their message (`VAL-10`).
-fn has_earlier_values(view: &dyn View, entry: &WireEntry, after: Lsn) -> Result<bool, ViewError> {
+/// A subscriber keeps only the values and the replies of the messages that it has. So it lacks those that have arrived
+/// before their message (`VAL-10`).
+fn has_earlier_values(view: &dyn View, message: EntryHash, after: Lsn) -> Result<bool, ViewError> {
     let mut is_found = false;
-    view.values(&SubjectId::of_message(entry.hash()), None, &mut |row| {
+    view.values(&SubjectId::of_message(message), None, &mut |row| {
         is_found = row.position <= after;
         !is_found
     })?;

@@ -335,6 +335,18 @@ impl View for MemoryView {
         Ok(self.log.entry(hash).map(|entry| entry.to_wire()))
     }
 
+    fn small_item(
+        &self,
+        position: Lsn,
+        number: u16,
+        bytes_max: usize,
+    ) -> Result<Option<Vec<u8>>, ViewError> {
+        let entry = self.log.entries.get(&position);
+        let bytes = entry.and_then(|entry| entry.items().get(usize::from(number))?.bytes());
+        let small = bytes.filter(|bytes| bytes.len() <= bytes_max);
+        Ok(small.map(|bytes| bytes.to_vec()))
+    }
+
     fn log(&self, after: Lsn, entries_max: usize, bytes_max: usize) -> Result<LogPage, ViewError> {
         let mut page = LogPage {
             entries: Vec::new(),

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Labelled, ValueSet,
+    reactions::count_omitted,
     share::{Candidate, share},
 };
 use crate::{
@@ -188,16 +189,30 @@ impl Lookup {
                 }
             }
         }
-        self.choose(rows, members, &mut |row| read_value(view, row))
+        let (mut set, omitted) = self.divide(rows, members, &mut |row| read_value(view, row))?;
+        if self.message_author.is_some() {
+            set.omitted_reactions = count_omitted(view, &set, &omitted)?;
+        }
+        Ok(set)
     }
 
     /// Takes those of `rows` that fit.
     pub fn choose(
         &self,
-        mut rows: Vec<ValueRow>,
+        rows: Vec<ValueRow>,
         members: &dyn Members,
         read: Read<'_>,
     ) -> Result<ValueSet, ViewError> {
+        Ok(self.divide(rows, members, read)?.0)
+    }
+
+    /// Also returns the current values that it leaves out.
+    fn divide(
+        &self,
+        mut rows: Vec<ValueRow>,
+        members: &dyn Members,
+        read: Read<'_>,
+    ) -> Result<(ValueSet, Vec<ValueRow>), ViewError> {
         rows.sort_unstable_by_key(|row| Reverse(row.mark));
         let mut candidates = Vec::new();
         for (rank, row) in rows.iter().enumerate() {
@@ -210,7 +225,7 @@ impl Lookup {
         let fits = self.fit(&candidates, members, &is_current, &mut slots)?;
 
         let mut set = self.nothing();
-        let mut omitted = SetSum::EMPTY;
+        let mut omitted = Vec::new();
         let mut outdated = None;
         for (rank, row) in rows.iter().enumerate() {
             // Without its successor, a replaced value would seem to be current.
@@ -221,7 +236,7 @@ impl Lookup {
             {
                 set.merge(slots.read(rank)?);
             } else if is_current(rank) {
-                omitted.insert(&row.mark.hash());
+                omitted.push(*row);
                 if set.older.is_none() && self.is_on_page(row) {
                     set.older = Some(row.mark);
                 }
@@ -229,12 +244,13 @@ impl Lookup {
                 outdated = Some(self.upto.map_or(row.mark, |upto| upto.min(row.mark)));
             }
         }
-        set.omitted = omitted.count();
+        let sum: SetSum = omitted.iter().map(|row| row.mark.hash()).collect();
+        set.omitted = sum.count();
         if set.omitted == 0 {
             set.older = outdated;
         }
-        set.omitted_digest = (!set.is_whole()).then(|| Digest::of(&omitted));
-        Ok(set)
+        set.omitted_digest = (!set.is_whole()).then(|| Digest::of(&sum));
+        Ok((set, omitted))
     }
 
     /// Whether each candidate has room.

@@ -253,11 +253,11 @@ fn an_answer_that_differs_from_its_marker_or_query_proves_nothing() {
     assert_eq!(end, violation(Violation::MarkerSigner));
     let short = list(1, None);
     let end = exchange(&entries, (&query, &short), |answer| {
-        answer.retain(|message| !matches!(message, Message::Omitted(_)));
+        answer.retain(|message| !matches!(message, Message::Counts(_)));
     });
     assert_eq!(end, violation(Violation::MarkerRequest));
     let end = exchange(&entries, (&short, &short), |answer| {
-        answer.retain(|message| !matches!(message, Message::Omitted(_)));
+        answer.retain(|message| !matches!(message, Message::Counts(_)));
     });
     assert_eq!(end, violation(Violation::MarkerRequest));
 }

@@ -136,6 +136,9 @@ impl Checks {
                 if let Some(value) = Labelled::new(entry.clone()) {
                     self.values.insert(entry.hash(), value);
                 }
+                if let Some(thread) = osier_core::Thread::of(entry) {
+                    self.threads.insert(entry.hash(), thread);
+                }
                 if !entry.has_all_text() {
                     self.textless.insert((node, entry.hash()));
                 }

@@ -9,8 +9,8 @@ use osier_core::{
     Verified,
 };
 use osier_roster::Log;
-use osier_session::Mark;
-use osier_sync::Values;
+use osier_session::{Mark, limit::REACTION_NAMES_MAX};
+use osier_sync::{Message, Reaction, Values};
 
 /// The latest entry in each slot of a subject.
 type Slots<'a> = BTreeMap<(NodeId, Slot), &'a Verified<Entry>>;
@@ -44,9 +44,11 @@ pub(crate) struct ValueLog<'r> {
     authorship: Authorship<'r>,
     /// Of several copies, one with content.
     values: BTreeMap<EntryHash, (Label, Verified<Entry>)>,
+    /// The replies of which some copy has its content, each with its parent.
+    replies: BTreeMap<EntryHash, EntryHash>,
     /// Targets and signers.
     records: Vec<(EntryHash, NodeId)>,
-    /// The values of which some copy has no content.
+    /// The entries of which some copy has no content.
     emptied: Vec<EntryHash>,
     /// The entries whose content an archive has yet to get. It counts them (`VAL-6`).
     withheld: BTreeSet<EntryHash>,
@@ -60,6 +62,8 @@ pub(crate) enum WrongValue {
     ShowsWhatNobodyHas(EntryHash),
     /// With the right count.
     Miscounts(SubjectId, u64),
+    MiscountsReplies(EntryHash, u64),
+    MiscountsReactions(EntryHash),
 }
 
 impl<'r> ValueLog<'r> {
@@ -70,6 +74,7 @@ impl<'r> ValueLog<'r> {
         let mut log = Self {
             authorship,
             values: BTreeMap::new(),
+            replies: BTreeMap::new(),
             records: Vec::new(),
             emptied: Vec::new(),
             withheld: BTreeSet::new(),
@@ -81,9 +86,11 @@ impl<'r> ValueLog<'r> {
                 if entry.has_all_text() || !log.values.contains_key(&entry.hash()) {
                     log.values.insert(entry.hash(), (label, entry.clone()));
                 }
-                if !entry.has_all_text() {
-                    log.emptied.push(entry.hash());
-                }
+            } else if let Some(parent) = entry.reply_to() {
+                log.replies.insert(entry.hash(), parent);
+            }
+            if !entry.has_all_text() {
+                log.emptied.push(entry.hash());
             }
         }
         log
@@ -217,6 +224,69 @@ impl<'r> ValueLog<'r> {
             wrong.push(WrongValue::Miscounts(subject, count));
         }
         wrong
+    }
+
+    /// The same for the numbers of a message's replies and reactions.
+    pub(crate) fn refutes_counts(&self, allowed: &Self, shown: &Message) -> Vec<WrongValue> {
+        let mut wrong = Vec::new();
+        let hash = shown.hash();
+        let replies = self.replies_to(hash);
+        let is_contested = |reply: &EntryHash| {
+            allowed.emptied.contains(reply)
+                || allowed.records.iter().any(|(target, _)| target == reply)
+        };
+        let is_agreed = replies == allowed.replies_to(hash) && !replies.iter().any(is_contested);
+        if is_agreed
+            && shown
+                .replies
+                .is_some_and(|count| count != replies.len() as u64)
+        {
+            wrong.push(WrongValue::MiscountsReplies(hash, replies.len() as u64));
+        }
+        let subject = SubjectId::of_message(hash);
+        let reactions = self.reactions(subject);
+        let is_agreed = self.latest(subject) == allowed.latest(subject)
+            && reactions == allowed.reactions(subject)
+            && shown.values.withheld == 0
+            && shown.removed.is_none();
+        let Some(counted) = shown.reactions.as_ref().filter(|_| is_agreed) else {
+            return wrong;
+        };
+        // Of very many names, the rarest are left out.
+        let has_all_names = counted.len() == reactions.len() || counted.len() >= REACTION_NAMES_MAX;
+        let is_right = |found: &Reaction| reactions.get(&found.name) == Some(&found.count);
+        if !has_all_names || !counted.iter().all(is_right) {
+            wrong.push(WrongValue::MiscountsReactions(hash));
+        }
+        wrong
+    }
+
+    fn replies_to(&self, message: EntryHash) -> Vec<EntryHash> {
+        let replies = self
+            .replies
+            .iter()
+            .filter(|(_, parent)| **parent == message);
+        replies.map(|(reply, _)| *reply).collect()
+    }
+
+    fn reactions(&self, subject: SubjectId) -> BTreeMap<String, u64> {
+        let latest = self.latest(subject);
+        let mut by_person = BTreeMap::new();
+        for entry in latest.values().filter(|entry| !self.retracts(entry)) {
+            let name =
+                key_of(entry).and_then(|key| Some(key.strip_prefix("reaction/")?.to_owned()));
+            let last = by_person
+                .entry((self.authorship.person(entry.signer()), name))
+                .or_insert(entry);
+            *last = std::cmp::max_by_key(*last, entry, |entry| Mark::of(entry));
+        }
+        let mut counts = BTreeMap::new();
+        for ((_, name), entry) in by_person {
+            if let Some(name) = name.filter(|_| self.is_set(entry)) {
+                *counts.entry(name).or_default() += 1;
+            }
+        }
+        counts
     }
 
     /// The values that are set and not replaced, also if their content is withheld.

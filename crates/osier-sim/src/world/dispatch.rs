@@ -191,6 +191,9 @@ impl World {
             self,
             index, "-> open {key:?} in {topic:?} with {provider:?}"
         );
+        if matches!(open.request, Request::Excerpt(..)) {
+            self.meter.asked_for_excerpt(index);
+        }
         if !matches!(open.request, Request::Runs(_)) {
             self.checks.asked(self.now, index, open.topic);
         }

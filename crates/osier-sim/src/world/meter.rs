@@ -15,11 +15,16 @@ pub(crate) struct Meter {
     entries: BTreeMap<(NodeIndex, NodeIndex), u64>,
     received: BTreeSet<(NodeIndex, TopicId, EntryHash)>,
     duplicates: BTreeMap<NodeIndex, u64>,
+    excerpts: BTreeMap<NodeIndex, u64>,
 }
 
 impl Meter {
     pub(crate) fn wrote(&mut self, from: NodeIndex, to: NodeIndex, bytes: usize) {
         *self.bytes.entry((from, to)).or_default() += bytes as u64;
+    }
+
+    pub(crate) fn asked_for_excerpt(&mut self, node: NodeIndex) {
+        *self.excerpts.entry(node).or_default() += 1;
     }
 
     pub(crate) fn read(
@@ -44,6 +49,11 @@ impl World {
 
     pub fn entries_sent(&self, from: NodeIndex, to: NodeIndex) -> u64 {
         self.meter.entries.get(&(from, to)).copied().unwrap_or(0)
+    }
+
+    /// Each takes one round trip.
+    pub fn excerpts_asked(&self, node: NodeIndex) -> u64 {
+        self.meter.excerpts.get(&node).copied().unwrap_or(0)
     }
 
     /// Entries that sessions delivered to a node more than once.

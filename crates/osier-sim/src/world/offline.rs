@@ -1,12 +1,13 @@
 //! What a light node would show if it went offline now (`LGT-1`, "last screen").
 
-use std::collections::BTreeMap;
-
 use osier_core::{EntryHash, TopicId};
 use osier_session::{Lsn, Mark, is_message};
 use osier_sync::{Composer, Composition, News, Scope, TimelineId, Values, Wanted};
 
-use super::{World, timeline::Reader};
+use super::{
+    World,
+    timeline::{Reader, window},
+};
 use crate::{check::liveness::Core, disk::read_log, event::NodeIndex};
 
 const SCREEN_MESSAGES: u64 = 50;
@@ -14,16 +15,7 @@ const SCREEN_MESSAGES: u64 = 50;
 impl World {
     /// The newest messages with their values, as the node's disk alone has them.
     pub fn offline_window(&self, node: NodeIndex, topic: usize, size: u32) -> Composition {
-        let wanted = Wanted {
-            scope: Scope::MessagesWithValues,
-            anchor: None,
-            older: size,
-            newer: size,
-            grown: 0,
-            unfetched: BTreeMap::new(),
-            is_lookup: false,
-        };
-        self.offline(node, topic, wanted)
+        self.offline(node, topic, window(Scope::MessagesWithValues, None, size))
     }
 
     /// The same for the view that [`World::open_values`] opens.

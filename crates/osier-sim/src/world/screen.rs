@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{Entry, EntryHash, TopicId};
-use osier_session::{Lsn, Mark, is_message, stored_entry};
+use osier_session::{Lsn, Mark, stored_entry};
 use osier_status::{EntryPhase, SyncEvent};
 use osier_sync::{Composer, Composition, News, TimelineId, TimelineVerdict, horizon};
 
@@ -193,6 +193,7 @@ impl World {
         let mut found = BTreeSet::new();
         let lag = reader.state.as_ref().map(|state| state.clock_lag);
         let horizon = horizon(self.wall(reader.node), lag.unwrap_or_default());
+        let set = reader.screen.composer.wanted.scope.message_set();
         let first = shown.messages.first().map(|message| message.mark);
         let last = shown.messages.last().map(|message| message.mark);
         for archive in archives {
@@ -201,7 +202,7 @@ impl World {
                 let mark = Mark::of(entry);
                 let is_in_window = (!shown.has_older || first.is_some_and(|first| first <= mark))
                     && (!shown.has_newer || Some(mark) <= last);
-                if !is_message(entry) || !is_in_window {
+                if !set.contains(entry) || !is_in_window {
                     continue;
                 }
                 let is_retracted = view.is_retracted(entry).expect("memory can be read");

@@ -34,6 +34,18 @@ pub(super) struct Reader {
     pub(super) screen: Screen,
 }
 
+pub(super) const fn window(scope: Scope, anchor: Option<Anchor>, size: u32) -> Wanted {
+    Wanted {
+        scope,
+        anchor,
+        older: size,
+        newer: size,
+        grown: 0,
+        unfetched: BTreeMap::new(),
+        is_lookup: false,
+    }
+}
+
 impl World {
     /// Opens a timeline on the newest messages, or around `anchor`.
     pub fn open_timeline(
@@ -48,16 +60,7 @@ impl World {
         } else {
             Scope::Messages
         };
-        let wanted = Wanted {
-            scope,
-            anchor,
-            older: size,
-            newer: size,
-            grown: 0,
-            unfetched: BTreeMap::new(),
-            is_lookup: false,
-        };
-        self.open_reader(node, topic, wanted)
+        self.open_reader(node, topic, window(scope, anchor, size))
     }
 
     pub(super) fn open_reader(
@@ -126,12 +129,15 @@ impl World {
         self.is_awake(node) && self.state(node, topic).is_some()
     }
 
-    /// A running node's first timeline with messages.
+    /// A running node's first timeline on all messages.
     pub(crate) fn window_of(&self, node: NodeIndex, topic: TopicId) -> Option<TimelineId> {
         let found = self.readers.iter().find(|(_, reader)| {
             (reader.node, reader.topic) == (node, topic)
                 && self.is_current(node, reader.epoch)
-                && reader.screen.composer.wanted.scope.has_messages()
+                && matches!(
+                    reader.screen.composer.wanted.scope,
+                    Scope::Messages | Scope::MessagesWithValues
+                )
         });
         found.map(|(id, _)| *id)
     }
@@ -159,6 +165,9 @@ impl World {
         {
             let began = self.nodes[index].clock.when(*began);
             let mut lacking = self.lacking(index, topic, &state, *range);
+            if let Scope::Replies(thread) = self.readers[&id].screen.composer.wanted.scope {
+                lacking.retain(|hash| self.checks.threads.get(hash) == Some(&thread));
+            }
             lacking.extend(self.lacking_values(&self.readers[&id], &state, *range));
             if let Some(what) = self.refutes_range(index, topic, lacking, away, began) {
                 self.fail(format!("n{index}: a timeline is proven, and {what}"));
@@ -169,6 +178,9 @@ impl World {
             let scope = &reader.screen.composer.wanted.scope;
             if scope.has_messages() {
                 self.reach.used(Feature::Timeline);
+            }
+            if matches!(scope, Scope::Replies(_)) {
+                self.reach.used(Feature::Thread);
             }
             if scope.has_values() && !self.checks.values.is_empty() {
                 self.reach.used(Feature::Values);

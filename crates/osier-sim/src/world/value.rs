@@ -171,10 +171,13 @@ impl World {
             .nth_back(choice / 7 % 4)
             .map(|entry| Mark::of(entry));
         let text = self.new_text(node, topic);
+        if let Some(parent) = message.filter(|_| (choice / 17).is_multiple_of(4)) {
+            return self.reply((node, topic), parent.hash(), &text);
+        }
         self.set_value(
             (node, topic),
             message.filter(|_| !choice.is_multiple_of(3)),
-            ["edit", "reaction", "pin"][choice / 11 % 3],
+            ["edit", "reaction/yes", "reaction/no"][choice / 11 % 3],
             (!(choice / 13).is_multiple_of(4)).then_some(&text),
         );
     }
@@ -195,13 +198,14 @@ impl World {
         self.open_reader(node, topic, self.list_wanted(Some(of), limit))
     }
 
-    /// Every other view is on one person's values.
+    /// Every other view is on one person's values. Each comes with one on a thread.
     pub(super) fn open_any_values(&mut self, node: NodeIndex, topic: usize, limit: u32) {
         let number = usize::try_from(self.next_timeline).expect("few timelines");
         let of = number
             .is_multiple_of(2)
             .then(|| number / 2 % self.nodes_honest());
         self.open_reader(node, topic, self.list_wanted(of, limit));
+        self.open_any_thread(node, topic, limit.clamp(1, 5));
     }
 
     pub(super) fn list_wanted(&self, of: Option<NodeIndex>, limit: u32) -> Wanted {
@@ -241,7 +245,7 @@ impl World {
                 authors = query.members.as_ref();
             }
             // A message that has just reached one archive gets its values from the others as they come.
-            Scope::MessagesWithValues => {
+            Scope::MessagesWithValues | Scope::Replies(_) => {
                 for (hash, mark) in self.checks.messages(reader.topic) {
                     let mut excerpts = state.excerpts.iter();
                     if range.contains(&mark) && excerpts.all(|held| held.contains_key(&mark)) {
@@ -288,7 +292,7 @@ impl World {
                 subjects.push((query.subject, &shown.values));
                 named = query.members.as_ref();
             }
-            Scope::MessagesWithValues => {
+            Scope::MessagesWithValues | Scope::Replies(_) => {
                 for message in shown
                     .messages
                     .iter()
@@ -327,6 +331,9 @@ impl World {
         let mut wrong = Vec::new();
         for (subject, values) in subjects {
             wrong.extend(required.refutes(&allowed, subject, values));
+        }
+        for message in &shown.messages {
+            wrong.extend(required.refutes_counts(&allowed, message));
         }
         wrong
     }

@@ -50,6 +50,7 @@ mod subscription;
 mod support;
 mod swarm;
 mod text;
+mod thread;
 mod timeline;
 mod trust;
 mod unread;

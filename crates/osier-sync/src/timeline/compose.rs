@@ -11,8 +11,8 @@ use osier_core::{
 };
 use osier_policy::Archived;
 use osier_session::{
-    Anchor, Lookup, Lsn, Mark, MarkRange, Members, ReadMark, ScreenPart, Subjects, UnreadCount,
-    UnreadQuery, View, ViewError, is_message, saved_entries, stored_mark, withheld_labels,
+    Anchor, Lookup, Lsn, Mark, MarkRange, Members, MessageSet, ReadMark, ScreenPart, Subjects,
+    UnreadCount, UnreadQuery, View, ViewError, saved_entries, withheld_labels,
 };
 
 use super::{
@@ -138,10 +138,10 @@ impl Composer {
         let mut composition = Composition::default();
         let bounds = self.judge(state, &mut composition);
         match self.wanted.scope.clone() {
-            Scope::Messages | Scope::MessagesWithValues => {
+            Scope::Messages | Scope::MessagesWithValues | Scope::Replies(_) => {
                 let clock_lag = state.map(|state| state.clock_lag).unwrap_or_default();
                 let horizon = horizon(wall, clock_lag);
-                composition.live = read_live(view, news)?;
+                composition.live = read_live(view, self.set(), news)?;
                 self.hold_back_early(view, &mut composition.live)?;
                 self.grow(
                     &composition.live,
@@ -159,7 +159,9 @@ impl Composer {
                     || !composition.live.is_empty();
                 // Otherwise every reaction and record would wake the reader.
                 let mark = read_mark(view, state, &composition);
-                if is_news || mark.has_position() != self.read_mark.has_position() {
+                let is_due = is_news || mark.has_position() != self.read_mark.has_position();
+                // A thread's reader has not seen the rest of the topic.
+                if is_due && self.set() == MessageSet::Topic {
                     self.read_mark = mark;
                 }
                 composition.read_mark = self.read_mark.clone();
@@ -220,7 +222,10 @@ impl Composer {
         let mut saved = Vec::new();
         if self.shows_saved(composition) {
             let entries = saved_entries(view, ScreenPart::Messages)?;
-            saved.extend(entries.into_iter().map(Message::saved));
+            let in_set = entries
+                .into_iter()
+                .filter(|entry| self.set().contains(entry));
+            saved.extend(in_set.map(Message::saved));
         }
         composition.place = self.find_place(view, &saved)?;
         let anchor = match (self.wanted.anchor, composition.place) {
@@ -313,15 +318,6 @@ impl Composer {
             None => withheld_labels(view)?,
         };
         let shows_saved = self.shows_saved(composition);
-        let mut shown: Vec<&mut Message> = composition.messages.iter_mut().collect();
-        // A value that misstates the message's author has survived its retraction.
-        shown.retain(|message| message.removed != Some(Removal::Retracted));
-        let of_message =
-            |message: &&mut Message| Lookup::of_message(message.hash(), message.author(), self.me);
-        let lookups = match &self.wanted.scope {
-            Scope::Values(query) => vec![Lookup::of_query(&query.with_all_devices(&self.authors))],
-            _ => shown.iter().map(of_message).collect(),
-        };
         let mut stored = std::mem::take(&mut self.stored_values);
         let sources = Sources {
             view,
@@ -332,12 +328,13 @@ impl Composer {
             is_subscribed: self.is_subscribed,
             shows_saved,
         };
-        let mut composed = stored.compose(&lookups, &sources)?.into_iter();
-        self.stored_values = stored;
-        for (message, values) in shown.into_iter().zip(&mut composed) {
-            message.values = values;
+        if let Scope::Values(query) = &self.wanted.scope {
+            let lookup = Lookup::of_query(&query.with_all_devices(&self.authors));
+            composition.values = stored.of_subject(lookup, &sources)?;
+        } else {
+            stored.add_to(&mut composition.messages, &sources)?;
         }
-        composition.values = composed.next().unwrap_or_default();
+        self.stored_values = stored;
         Ok(())
     }
 
@@ -353,6 +350,10 @@ impl Composer {
         }
         let own_log = state.and_then(|state| state.own_log);
         query.count(view, own_log.map(|store| own_log_id(store, view)), self.me)
+    }
+
+    const fn set(&self) -> MessageSet {
+        self.wanted.scope.message_set()
     }
 
     const fn own(&self) -> OwnEntries<'_> {
@@ -505,7 +506,9 @@ impl Composer {
                 Some(Anchor::Message(hash)) => {
                     let mut others = self.fetched.values().chain(saved);
                     let other = others.find(|message| message.hash() == hash);
-                    stored_mark(view, &hash)?.or(other.map(|found| found.mark))
+                    self.set()
+                        .mark_of(view, &hash)?
+                        .or(other.map(|found| found.mark))
                 }
             };
         }
@@ -546,7 +549,7 @@ impl Composer {
                     message.retract();
                 }
             }
-            Stored::at(view, anchor)
+            Stored::at(view, self.set(), anchor)
         };
         let (older, newer) = self.wanted.sides();
         let sides = (older as usize, newer as usize);
@@ -634,12 +637,12 @@ fn inexactness(query: &UnreadQuery, found: UnreadCount) -> Option<Unproven> {
 }
 
 /// Reads the messages that arrived live.
-fn read_live(view: &dyn View, news: &News) -> Result<Vec<Message>, ViewError> {
+fn read_live(view: &dyn View, set: MessageSet, news: &News) -> Result<Vec<Message>, ViewError> {
     let mut live = Vec::new();
     let oldest = Lsn::new(view.point().last.get().saturating_sub(NEW_ENTRIES_MAX));
     for (after, upto) in &news.live {
         read_log(view, oldest.max(*after), *upto, |entry| {
-            if is_message(&entry) {
+            if set.contains(&entry) {
                 live.push(stored_message(view, entry)?);
             }
             Ok(())

@@ -6,7 +6,7 @@ use osier_core::{
 use osier_session::Mark;
 use osier_status::DegradedReason;
 
-use super::value::{Value, Values};
+use super::value::{Reaction, Value, Values};
 
 /// An entry that is meant to be shown: application data or Nostr events.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,6 +31,12 @@ pub struct Message {
     pub is_undelivered: bool,
     /// Its edits, reactions and other values, if the timeline was opened with them.
     pub values: Values,
+    /// Its reactions, the commonest first, including those that `values` leaves out. `None` if the timeline was opened
+    /// without values, or an archive of release 0.3.0 has left some out.
+    pub reactions: Option<Vec<Reaction>>,
+    /// How many [replies](crate::Message::reply_to) it has that are not retracted. `None` if the timeline was opened
+    /// without values, or relies on an archive of release 0.3.0.
+    pub replies: Option<u64>,
 }
 
 /// Why a message has no content.
@@ -98,6 +104,8 @@ impl Message {
             is_pending: false,
             is_undelivered: false,
             values: Values::default(),
+            reactions: None,
+            replies: None,
             entry,
         }
     }
@@ -131,6 +139,11 @@ impl Message {
     /// The node that wrote it.
     pub fn author(&self) -> NodeId {
         self.entry.signer()
+    }
+
+    /// The hash of the message that it replies to. A retraction erases that too.
+    pub fn reply_to(&self) -> Option<EntryHash> {
+        self.entry.reply_to()
     }
 
     /// What its writer has set for a key, such as an edit, on any of that member's devices.

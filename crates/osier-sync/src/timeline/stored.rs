@@ -5,9 +5,7 @@
 use std::collections::BTreeMap;
 
 use osier_core::{Entry, Retraction, Verified};
-use osier_session::{
-    Lsn, Mark, MarkRange, Selection, View, ViewError, is_message, messages_before, messages_from,
-};
+use osier_session::{Lsn, Mark, MarkRange, MessageSet, Selection, View, ViewError};
 
 use super::message::{Message, Removal};
 use crate::{limit::TIMELINE_BYTES_MAX, log::read_log};
@@ -18,6 +16,7 @@ pub(super) const NEW_ENTRIES_MAX: u64 = 1024;
 /// All stored messages of a range.
 #[derive(Debug)]
 pub(super) struct Stored {
+    set: MessageSet,
     pub(super) messages: BTreeMap<Mark, Message>,
     pub(super) range: MarkRange,
     /// The end of the log that this reflects.
@@ -26,8 +25,9 @@ pub(super) struct Stored {
 
 impl Stored {
     /// An empty range at `anchor`.
-    pub(super) fn at(view: &dyn View, anchor: Mark) -> Self {
+    pub(super) fn at(view: &dyn View, set: MessageSet, anchor: Mark) -> Self {
         Self {
+            set,
             messages: BTreeMap::new(),
             range: MarkRange {
                 from: Some(anchor),
@@ -52,7 +52,7 @@ impl Stored {
         read_log(view, self.upto, last, |entry| {
             if Retraction::of(&entry).is_some() {
                 retractions.push(entry);
-            } else if is_message(&entry) && self.range.contains(&Mark::of(&entry)) {
+            } else if self.set.contains(&entry) && self.range.contains(&Mark::of(&entry)) {
                 let message = stored_message(view, entry)?;
                 self.messages.insert(message.mark, message);
             }
@@ -88,7 +88,9 @@ impl Stored {
         if let Some(from) = self.range.from
             && (older_held < older || older == 0)
         {
-            let found = messages_before(view, from, older.saturating_sub(older_held), room)?;
+            let found = self
+                .set
+                .before(view, from, older.saturating_sub(older_held), room)?;
             let oldest = found.messages.keys().next().copied().unwrap_or(from);
             self.range.from = found.next.map(|_| oldest);
             self.add(view, found)?;
@@ -96,7 +98,9 @@ impl Stored {
         if let Some(until) = self.range.until
             && (newer_held < newer || newer == 0)
         {
-            let found = messages_from(view, until, newer.saturating_sub(newer_held), room)?;
+            let found = self
+                .set
+                .from(view, until, newer.saturating_sub(newer_held), room)?;
             self.range.until = found.next;
             self.add(view, found)?;
         }

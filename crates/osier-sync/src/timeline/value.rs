@@ -42,6 +42,18 @@ pub struct Values {
     pub(super) replaced: Vec<Replaced>,
 }
 
+/// How many members have reacted to a message in one way.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Reaction {
+    /// What follows `reaction/` in the key of their values.
+    pub name: String,
+    /// The members who have set it.
+    pub count: u64,
+    /// Whether this node's member is among them.
+    pub is_own: bool,
+}
+
 /// A value that its member has overwritten or cleared on another device.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Replaced {

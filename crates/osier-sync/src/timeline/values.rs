@@ -2,16 +2,19 @@
 
 use std::{borrow::Cow, cmp::Reverse, collections::BTreeMap, sync::Arc};
 
-use osier_core::{Entry, Label, NodeId, Retraction, Seq, SubjectId};
+use osier_core::{Entry, Label, NodeId, Retraction, Seq, SubjectId, Thread};
 use osier_policy::Archived;
 use osier_session::{
-    Labelled, Lookup, Lsn, Mark, Members, Subjects, ValueSet, View, ViewError, saved_values,
+    Labelled, Lookup, Lsn, Mark, Members, Reactions, Subjects, ValueSet, View, ViewError,
+    count_reactions, saved_values,
 };
 
 use super::{
     RevokedWriters,
+    message::{Message, Removal},
+    replies::StoredReplies,
     stored::NEW_ENTRIES_MAX,
-    value::{Replaced, Value, Values},
+    value::{Reaction, Replaced, Value, Values},
 };
 use crate::{authors::Authors, log::read_log};
 
@@ -42,8 +45,16 @@ pub(super) struct OwnEntries<'a> {
 #[derive(Debug, Default)]
 pub(super) struct StoredValues {
     sets: BTreeMap<SubjectId, (Lookup, ValueSet)>,
+    replies: StoredReplies,
     /// The end of the log that this reflects, and the entries that had left it.
     upto: (Lsn, u64),
+}
+
+/// What is shown of one subject.
+pub(super) struct Composed {
+    pub(super) values: Values,
+    /// Only of a message, and only if they could all be counted.
+    pub(super) reactions: Option<Vec<Reaction>>,
 }
 
 impl OwnEntries<'_> {
@@ -61,18 +72,60 @@ impl OwnEntries<'_> {
 
     /// Whether only the store can supply it.
     pub(super) fn is_awaited(&self, entry: &Entry) -> bool {
-        let header = entry.header();
-        self.is_pending(entry) || (header.author() == self.me && header.seq() >= self.awaited)
+        entry.header().author() == self.me && self.awaits(entry.header().seq())
+    }
+
+    /// The same for a place in the own chain.
+    pub(super) fn awaits(&self, seq: Seq) -> bool {
+        !self.archived.contains(seq) || seq >= self.awaited
     }
 }
 
 impl StoredValues {
-    /// The values of each lookup, in order.
-    pub(super) fn compose(
+    /// The values of one subject.
+    pub(super) fn of_subject(
+        &mut self,
+        lookup: Lookup,
+        sources: &Sources<'_>,
+    ) -> Result<Values, ViewError> {
+        let composed = self.compose(&[lookup], sources)?.pop();
+        Ok(composed.map(|composed| composed.values).unwrap_or_default())
+    }
+
+    /// Gives each message its values, and the numbers of its reactions and replies.
+    pub(super) fn add_to(
+        &mut self,
+        messages: &mut [Message],
+        sources: &Sources<'_>,
+    ) -> Result<(), ViewError> {
+        let mut lookups = Vec::new();
+        let mut shown = Vec::new();
+        for message in messages.iter_mut() {
+            // A value that misstates the message's author has survived its retraction.
+            if message.removed == Some(Removal::Retracted) {
+                message.reactions = Some(Vec::new());
+            } else {
+                lookups.push(Lookup::of_message(
+                    message.hash(),
+                    message.author(),
+                    sources.own.me,
+                ));
+                shown.push(message);
+            }
+        }
+        for (message, composed) in shown.into_iter().zip(self.compose(&lookups, sources)?) {
+            message.values = composed.values;
+            message.reactions = composed.reactions;
+        }
+        self.replies.count(messages, sources)
+    }
+
+    /// One for each lookup, in order.
+    fn compose(
         &mut self,
         lookups: &[Lookup],
         sources: &Sources<'_>,
-    ) -> Result<Vec<Values>, ViewError> {
+    ) -> Result<Vec<Composed>, ViewError> {
         self.forget_changed(sources.view)?;
         let mut earlier = std::mem::take(&mut self.sets);
         let mut composed = Vec::new();
@@ -85,8 +138,11 @@ impl StoredValues {
                 Some((known, stored)) if known == local => stored,
                 _ => local.read(sources.view, sources.authors)?,
             };
-            let set = combine(lookup, &*with_saved(lookup, &stored, sources)?, sources)?;
-            composed.push(show(&set, sources));
+            composed.push(combine(
+                lookup,
+                &*with_saved(lookup, &stored, sources)?,
+                sources,
+            )?);
             self.sets.insert(lookup.subject, (local, stored));
         }
         Ok(composed)
@@ -97,17 +153,24 @@ impl StoredValues {
         let (after, pruned) = std::mem::replace(&mut self.upto, (point.last, point.pruned));
         let new = point.last.get().saturating_sub(after.get());
         if pruned != point.pruned || new > NEW_ENTRIES_MAX || self.sets.is_empty() {
-            self.sets.clear();
+            self.clear();
             return Ok(());
         }
         read_log(view, after, point.last, |entry| {
             if let Some(label) = Label::of(&entry) {
                 self.sets.remove(&label.subject);
+            } else if let Some(thread) = Thread::of(&entry) {
+                self.replies.forget(thread);
             } else if Retraction::of(&entry).is_some() {
-                self.sets.clear();
+                self.clear();
             }
             Ok(())
         })
+    }
+
+    fn clear(&mut self) {
+        self.sets.clear();
+        self.replies = StoredReplies::default();
     }
 }
 
@@ -132,7 +195,7 @@ fn combine(
     lookup: &Lookup,
     stored: &ValueSet,
     sources: &Sources<'_>,
-) -> Result<ValueSet, ViewError> {
+) -> Result<Composed, ViewError> {
     let fetched = sources.fetched.iter();
     let mut answers: Vec<&ValueSet> = fetched
         .filter_map(|subjects| subjects.sets.get(&lookup.subject).map(AsRef::as_ref))
@@ -153,6 +216,7 @@ fn combine(
     let partial = answers.iter().filter(|set| set.omitted > 0);
     let count_max = partial.clone().map(|set| set.count()).max().unwrap_or(0);
     let omitted = count_max.saturating_sub(all.count());
+    let omitted_reactions = omitted_reactions(partial.clone().copied(), &all, sources);
     let older = partial.filter_map(|set| set.older).max();
     for value in stored.slots.values() {
         let mark = Mark::of(value.entry());
@@ -182,7 +246,67 @@ fn combine(
     })?;
     chosen.omitted = chosen.omitted.saturating_add(omitted);
     chosen.older = chosen.older.max(older);
-    Ok(chosen)
+    let is_counted = |subjects: &Arc<Subjects>| {
+        let set = subjects.sets.get(&lookup.subject);
+        subjects.has_counts || set.is_none_or(|set| set.omitted == 0)
+    };
+    let has_reactions = chosen.message_author.is_some() && sources.fetched.iter().all(is_counted);
+    Ok(Composed {
+        values: show(&chosen, sources),
+        reactions: has_reactions.then(|| show_reactions(&by_mark, omitted_reactions, sources)),
+    })
+}
+
+/// The reactions that some answer has counted, and that none of them lists.
+fn omitted_reactions<'a>(
+    partial: impl Iterator<Item = &'a ValueSet>,
+    listed: &ValueSet,
+    sources: &Sources<'_>,
+) -> Reactions {
+    let mut omitted = Reactions::new();
+    for (name, count) in partial.flat_map(|set| set.reactions(sources.authors)) {
+        let greatest = omitted.entry(name).or_default();
+        *greatest = count.max(*greatest);
+    }
+    if !omitted.is_empty() {
+        for (name, count) in listed.reactions(sources.authors) {
+            omitted
+                .entry(name)
+                .and_modify(|all| *all = all.saturating_sub(count));
+        }
+    }
+    omitted
+}
+
+fn show_reactions(
+    listed: &BTreeMap<Mark, Labelled>,
+    mut counts: Reactions,
+    sources: &Sources<'_>,
+) -> Vec<Reaction> {
+    let authors = sources.authors;
+    let shown = listed
+        .values()
+        .filter(|value| !authors.disputes(value.entry()));
+    let is_own = |value: &&Labelled| authors.are_one_member(value.entry().signer(), sources.own.me);
+    let own = count_reactions(shown.clone().filter(is_own), authors);
+    for (name, listed) in count_reactions(shown, authors) {
+        let count = counts.entry(name).or_default();
+        *count = count.saturating_add(listed);
+    }
+    let mut reactions: Vec<Reaction> = Vec::new();
+    for (name, count) in counts.into_iter().filter(|(_, count)| *count > 0) {
+        let is_own = own.contains_key(&name);
+        let place = reactions.partition_point(|other| other.count >= count);
+        reactions.insert(
+            place,
+            Reaction {
+                name,
+                count,
+                is_own,
+            },
+        );
+    }
+    reactions
 }
 
 /// The stored values that may be shown beside the fetched ones. An answer that has no room for everything may have left

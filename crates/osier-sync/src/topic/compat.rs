@@ -93,6 +93,7 @@ impl Release {
         let kind = query.kind();
         match self {
             Self::V0_1 => None,
+            Self::V0_2 | Self::V0_3 if matches!(query, Query::Replies(..)) => None,
             Self::V0_2 => Some((Query::Messages(*query.extent()?), RequestKind::Excerpt)),
             Self::V0_3 if kind == RequestKind::Values => {
                 if let Query::Values { query, .. } = &mut query {
@@ -109,6 +110,9 @@ impl Release {
         match (self, scope) {
             (Self::V0_3, Scope::Values(query)) if by_device(query, members).is_none() => {
                 Some("its release cannot look up so many devices at once; upgrade it")
+            }
+            (Self::V0_1 | Self::V0_2 | Self::V0_3, Scope::Replies(_)) => {
+                Some("its release cannot look up replies; upgrade it")
             }
             (Self::V0_3 | Self::Current, _) | (_, Scope::Messages) => None,
             (_, Scope::Unread(_)) => Some("its release cannot count messages; upgrade it"),

@@ -103,7 +103,7 @@ impl Timeline {
 
     /// Has each provider account for the values of the shown messages that it lacks (`VAL-10`).
     fn expect_values(&mut self, now: Instant) {
-        if self.wanted.scope != Scope::MessagesWithValues {
+        if !self.wanted.scope.has_messages() || !self.wanted.scope.has_values() {
             return;
         }
         let mut expected = BTreeMap::new();

@@ -9,7 +9,7 @@ use std::{
 use futures_util::FutureExt;
 use osier_core::TopicId;
 use osier_runtime::{EventStream, TimelineFeed, wall_clock};
-use osier_session::{Anchor, Lsn, stored_mark};
+use osier_session::{Anchor, Lsn, MessageSet};
 use osier_status::{EntryPhase, SyncEvent, TopicPhase};
 use osier_sync::{Composer, News, Unproven, Wanted};
 use osier_task::sleep;
@@ -248,7 +248,8 @@ async fn locate(topic: &Topic, anchor: Option<Anchor>) -> Result<Option<Anchor>>
     let Some(Anchor::Message(hash)) = anchor else {
         return Ok(anchor);
     };
-    let stored = topic.read(move |view| stored_mark(view, &hash).map_err(Error::read));
+    let stored =
+        topic.read(move |view| MessageSet::Topic.mark_of(view, &hash).map_err(Error::read));
     match stored.await? {
         Some(mark) => Ok(Some(Anchor::At(mark))),
         None => Ok(anchor),

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, str::FromStr};
 
-use osier_core::EntryHash;
+use osier_core::{EntryHash, Thread};
 use osier_session::{Anchor, Mark, MarkTextInvalid};
 use osier_sync::{Scope, Wanted};
 
@@ -19,6 +19,7 @@ pub struct Window {
     pub(super) older: u32,
     pub(super) newer: u32,
     with_values: bool,
+    thread: Option<Thread>,
 }
 
 /// A place in a timeline: a [`Mark`], or the [`EntryHash`] of a message. It parses from either.
@@ -36,6 +37,7 @@ impl Window {
             older: count,
             newer: count,
             with_values: false,
+            thread: None,
         }
     }
 
@@ -49,22 +51,31 @@ impl Window {
             // Only the message itself tells where it stands.
             newer: newer.max(u32::from(matches!(anchor, Anchor::Message(_)))),
             with_values: false,
+            thread: None,
         }
     }
 
     /// Brings each message's [values](crate::Message::values) too, under the same proof: the newest 200 of its
-    /// author, as many of this node, and 50 of all others.
+    /// author, as many of this node, and 50 of all others. It also counts each message's [reactions](crate::Message::reactions)
+    /// and [replies](crate::Message::replies).
     #[must_use]
     pub const fn with_values(mut self) -> Self {
         self.with_values = true;
         self
     }
 
+    /// Takes only the [replies](crate::Topic::reply) to a message, with their values. Its read mark changes nothing.
+    #[must_use]
+    pub fn in_thread(mut self, parent: impl Into<Place>) -> Self {
+        self.thread = Some(Thread(parent.into().hash()));
+        self
+    }
+
     pub(super) const fn wanted(self) -> Wanted {
-        let scope = if self.with_values {
-            Scope::MessagesWithValues
-        } else {
-            Scope::Messages
+        let scope = match self.thread {
+            Some(thread) => Scope::Replies(thread),
+            None if self.with_values => Scope::MessagesWithValues,
+            None => Scope::Messages,
         };
         Wanted {
             scope,
@@ -74,6 +85,22 @@ impl Window {
             grown: 0,
             unfetched: BTreeMap::new(),
             is_lookup: false,
+        }
+    }
+}
+
+impl Place {
+    pub(crate) const fn hash(self) -> EntryHash {
+        match self.0 {
+            Anchor::At(mark) => mark.hash(),
+            Anchor::Message(hash) => hash,
+        }
+    }
+
+    pub(crate) const fn mark(self) -> Option<Mark> {
+        match self.0 {
+            Anchor::At(mark) => Some(mark),
+            Anchor::Message(_) => None,
         }
     }
 }

@@ -35,14 +35,16 @@ class TopicHandle:
         around: str | None = None,
         size: int | None = None,
         values: bool = False,
+        thread: str | None = None,
     ) -> Timeline:
         """Opens a live window, which the node syncs before the rest of the topic.
 
         It has the `newest` messages, or `size` on each side of the hash or mark `around`. Both
         are 50 by default, and at most 10,000 and 9,999. The window may still be loading on return.
-        With `values`, each message has its edits and reactions too, under the same proof.
+        With `values`, each message has its edits, reactions and number of replies too, under the
+        same proof. With `thread`, a hash or mark, it has only the replies to that message.
         """
-        return Timeline(self._transport, Window(self.id, newest, around, size, values))._open()
+        return Timeline(self._transport, Window(self.id, newest, around, size, values, thread))._open()
 
     def replay(
         self,
@@ -57,15 +59,17 @@ class TopicHandle:
         """
         return Replay(self._transport, ReplayState(self.id), callback, on_status)
 
-    def publish(self, content: str | bytes, *, force: bool = False, key: str | None = None) -> Sent:
+    def publish(self, content: str | bytes, *, force: bool = False, key: str | None = None, reply_to: str | None = None) -> Sent:
         """Appends a message after those of earlier calls, and returns once it is durable here.
 
         A `key` of 1 to 128 bytes makes the call safe to repeat, also after the app has restarted:
         with the same key, it returns the first call's result and writes nothing.
 
+        `reply_to` takes the hash or mark of the message that it replies to.
+
         `force` writes even if the node is recovering lost entries, which may fork its chain.
         """
-        hashes = self._transport.writer.write(calls.publish(self.id, (content,), force, key))
+        hashes = self._transport.writer.write(calls.publish(self.id, (content,), force, key, reply_to))
         return Sent(hashes[0])
 
     def set(
@@ -133,12 +137,13 @@ class TopicHandle:
         after: str | None = None,
         local: bool = False,
         values: bool = False,
+        thread: str | None = None,
     ) -> Snapshot:
         """Reads one page: the newest messages, or those next to a hash or mark.
 
         With `local`, it answers at once with what this node has, proven or not.
         """
-        return self._transport.run(calls.messages(self.id, limit, before, after, local, values))
+        return self._transport.run(calls.messages(self.id, limit, before, after, local, values, thread))
 
     def undelivered(self) -> list[Entry]:
         """This node's messages and values that no archive had when it lost write access."""

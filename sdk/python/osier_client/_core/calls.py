@@ -117,8 +117,9 @@ def topic_status(topic: str) -> Steps[Status]:
     return described["status"]
 
 
-def publish(topic: str, entries: tuple[str | bytes, ...], force: bool, key: str | None) -> Write:
-    return Write(topic, Publication([encode_item(entry) for entry in entries], force, key))
+def publish(topic: str, entries: tuple[str | bytes, ...], force: bool, key: str | None, reply_to: str | None = None) -> Write:
+    items = [encode_item(entry) for entry in entries]
+    return Write(topic, Publication(items, force, key, reply_to))
 
 
 def set_value(
@@ -170,7 +171,7 @@ def message(topic: str, hash: str) -> Steps[TopicMessage | None]:
 
 
 def messages(
-    topic: str, limit: int, before: str | None, after: str | None, local: bool, values: bool
+    topic: str, limit: int, before: str | None, after: str | None, local: bool, values: bool, thread: str | None
 ) -> Steps[Snapshot]:
     route = path(
         "topics",
@@ -181,6 +182,7 @@ def messages(
         after=after,
         local=local,
         values=values,
+        thread=thread,
     )
     page = yield Request("GET", route)
     found = tuple(parse_timeline_message(message) for message in page["messages"])

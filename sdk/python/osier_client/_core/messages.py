@@ -33,6 +33,8 @@ class TopicMessage:
     removed: Removal | None
     member: str | None = None
     """In a closed space: the member whose device `author` is."""
+    reply_to: str | None = None
+    """The hash of the message that it replies to. A retraction erases that too."""
 
     @property
     def person(self) -> str:
@@ -94,6 +96,17 @@ class ValueTotals:
 
 
 @dataclass(frozen=True, kw_only=True)
+class Reaction:
+    """How many people have reacted to a message in one way."""
+
+    name: str
+    """What follows "reaction/" in the key of their values."""
+    count: int
+    own: bool
+    """This node's member is among them."""
+
+
+@dataclass(frozen=True, kw_only=True)
 class Unread:
     """The messages of others that have arrived in a topic since a read mark."""
 
@@ -132,6 +145,10 @@ class TimelineMessage(TopicMessage):
     values: tuple[Value, ...] = ()
     """If asked for: the newest 200 of its person, as many own ones, and 50 of all others."""
     value_totals: ValueTotals | None = None
+    reactions: tuple[Reaction, ...] | None = None
+    """With `values`, unless an archive is of release 0.3.0: its reactions, the commonest first."""
+    replies: int | None = None
+    """Likewise: how many replies it has that are not retracted."""
     unsaved_bytes: int | None = None
     """The size of its content, if a light node has saved only this placeholder."""
 
@@ -183,6 +200,9 @@ def parse_value(data: Mapping[str, Any]) -> Value:
 
 def parse_timeline_message(data: Mapping[str, Any]) -> TimelineMessage:
     totals = data.get("value_totals")
+    reactions = data.get("reactions")
+    if reactions is not None:
+        reactions = tuple(parse_fields(Reaction, reaction) for reaction in reactions)
     return TimelineMessage(
         **_entry_fields(data),
         removed=data["removed"],
@@ -194,6 +214,8 @@ def parse_timeline_message(data: Mapping[str, Any]) -> TimelineMessage:
         undelivered=data.get("undelivered", False),
         values=tuple(parse_value(value) for value in data.get("values", ())),
         value_totals=None if totals is None else parse_fields(ValueTotals, totals),
+        reactions=reactions,
+        replies=data.get("replies"),
         unsaved_bytes=data.get("unsaved_bytes"),
     )
 
@@ -234,7 +256,8 @@ def decode_item(item: Mapping[str, Any]) -> str | bytes | None:
 
 def _entry_fields(data: Mapping[str, Any]) -> dict[str, Any]:
     names = ("hash", "author", "seq", "time_ms", "kind", "items")
-    return {"member": data.get("member"), **{name: data[name] for name in names}}
+    optional = {name: data.get(name) for name in ("member", "reply_to")}
+    return optional | {name: data[name] for name in names}
 
 
 def _first_content(items: Sequence[Mapping[str, Any]]) -> str | bytes | None:

@@ -44,7 +44,7 @@ class Write:
         if isinstance(content, Publication):
             self.entries = content.entries
             self.is_named = not _FULL_ID.fullmatch(lane)
-            self.is_mergeable = content.key is None and not content.force
+            self.is_mergeable = content.is_plain
         self.length = sum(len(text) for item in self.entries for text in item.values())
         self.is_sent = False
         # Cancelling it takes the write back, unless that has been sent. Then it runs to its end.

@@ -109,6 +109,7 @@ class Window(LiveState[Snapshot]):
         around: str | None,
         size: int | None,
         values: bool = False,
+        thread: str | None = None,
     ) -> None:
         super().__init__("timeline", Snapshot((), _OPENING))
         if around is not None and newest is not None:
@@ -118,7 +119,7 @@ class Window(LiveState[Snapshot]):
         count = newest if around is None else size
         self._topic = topic
         self._around = around
-        self._values = values
+        self._options = {"values": values, "thread": thread}
         self._size = _SIZE_DEFAULT if count is None else count
         self._by_hash: dict[str, TimelineMessage] = {}
         self._readers: WeakSet[_TimelineReader] = WeakSet()
@@ -137,9 +138,9 @@ class Window(LiveState[Snapshot]):
         size_max = _SIZE_MAX if around is None else _SIDE_MAX
         size = min(max(self._size, needed), size_max) if shown else self._size
         if around is None:
-            return path("topics", self._topic, "timeline", newest=size, values=self._values)
+            return path("topics", self._topic, "timeline", newest=size, **self._options)
         return path(
-            "topics", self._topic, "timeline", around=around, size=size, values=self._values
+            "topics", self._topic, "timeline", around=around, size=size, **self._options
         )
 
     def is_loading(self) -> bool:

@@ -34,11 +34,16 @@ class Publication:
     force: bool
     key: str | None
     """The app's own key."""
+    reply_to: str | None = None
+
+    @property
+    def is_plain(self) -> bool:
+        return self.key is None and not self.force and self.reply_to is None
 
 
 def send_entries(topic: str, publication: Publication) -> Steps[list[str]]:
     """Appends entries once, and returns their hashes."""
-    route = path("topics", topic, "entries", force=publication.force)
+    route = path("topics", topic, "entries", force=publication.force, reply_to=publication.reply_to)
     key = str(uuid.uuid4()) if publication.key is None else publication.key
     keyed = Request("POST", route, {"entries": publication.entries, "key": key})
     try:

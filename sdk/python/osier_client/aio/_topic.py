@@ -35,15 +35,17 @@ class TopicHandle:
         around: str | None = None,
         size: int | None = None,
         values: bool = False,
+        thread: str | None = None,
     ) -> Timeline:
         """Opens a live window, which the node syncs before the rest of the topic.
 
         It has the `newest` messages, or `size` on each side of the hash or mark `around`. Both
         are 50 by default, and at most 10,000 and 9,999. The window may still be loading on return.
-        With `values`, each message has its edits and reactions too, under the same proof.
+        With `values`, each message has its edits, reactions and number of replies too, under the
+        same proof. With `thread`, a hash or mark, it has only the replies to that message.
         """
         return await Timeline(
-            self._transport, Window(self.id, newest, around, size, values)
+            self._transport, Window(self.id, newest, around, size, values, thread)
         )._open()
 
     def replay(
@@ -60,16 +62,18 @@ class TopicHandle:
         return Replay(self._transport, ReplayState(self.id), callback, on_status)
 
     async def publish(
-        self, content: str | bytes, *, force: bool = False, key: str | None = None
+        self, content: str | bytes, *, force: bool = False, key: str | None = None, reply_to: str | None = None
     ) -> Sent:
         """Appends a message after those of earlier calls, and returns once it is durable here.
 
         A `key` of 1 to 128 bytes makes the call safe to repeat, also after the app has restarted:
         with the same key, it returns the first call's result and writes nothing.
 
+        `reply_to` takes the hash or mark of the message that it replies to.
+
         `force` writes even if the node is recovering lost entries, which may fork its chain.
         """
-        hashes = await self._transport.writer.write(calls.publish(self.id, (content,), force, key))
+        hashes = await self._transport.writer.write(calls.publish(self.id, (content,), force, key, reply_to))
         return Sent(hashes[0])
 
     async def set(
@@ -137,13 +141,14 @@ class TopicHandle:
         after: str | None = None,
         local: bool = False,
         values: bool = False,
+        thread: str | None = None,
     ) -> Snapshot:
         """Reads one page: the newest messages, or those next to a hash or mark.
 
         With `local`, it answers at once with what this node has, proven or not.
         """
         return await self._transport.run(
-            calls.messages(self.id, limit, before, after, local, values)
+            calls.messages(self.id, limit, before, after, local, values, thread)
         )
 
     async def undelivered(self) -> list[Entry]:

@@ -1,7 +1,7 @@
 // An app keeps its state in values.
 
 import assert from "node:assert/strict";
-import type { Unread, Value } from "osier-client";
+import type { TimelineMessage, Unread, Value } from "osier-client";
 import { numbers, until } from "../wait.js";
 import type { Remote } from "./subject.js";
 import { type Cases, client, newName, outcomes, ownTopic } from "./support.js";
@@ -28,7 +28,81 @@ async function untilCounted(view: Remote, expected: string[]): Promise<void> {
   });
 }
 
+/** Waits until a timeline is proven, and `show` gives these lines for its messages. */
+async function untilLines(
+  timeline: Remote,
+  show: (message: TimelineMessage) => string,
+  expected: string[],
+): Promise<void> {
+  await until(`the timeline has ${expected}`, async () => {
+    const { messages, status } = await timeline.loaded();
+    return status.proven && String(messages.map(show)) === String(expected);
+  });
+}
+
+function withCounts({ text, replies, reactions }: TimelineMessage): string {
+  const counted = reactions?.map(({ name, count, own }) => `${name}=${count}${own ? "*" : ""}`);
+  return [text, replies, ...(counted ?? ["uncounted"])].join(" ");
+}
+
+function asEdited({ text, removed, values }: TimelineMessage): string {
+  return values?.find(({ key }) => key === "edit")?.text ?? text ?? `(${removed})`;
+}
+
 export const VALUES: Cases = {
+  async "a reply is a message, and a timeline counts replies and reactions"(t, subject) {
+    const owner = await subject.owner(t);
+    const space = await owner.createSpace(newName(), { closed: true });
+    const original = await space.createTopic("general");
+    const { hash } = await original.publish("question");
+    await original.set(`thread/${hash}`, "an id", "as release 0.3.0 replies");
+    await original.set(hash, "reaction/yes", "1");
+    await owner.publish(original.id, ...numbers(1, 1500));
+    const first = await original.publish("Monday", { replyTo: hash });
+
+    const node = await client(t, subject);
+    const joined = await node.joinSpace(await space.invite(), { role: "light" });
+    const topic = await joined.topic("general");
+    const channel = await topic.timeline({ around: hash, size: 1, values: true });
+    await untilLines(channel, withCounts, ["question 1 yes=1", "1 0"]);
+    const thread = await topic.timeline({ thread: hash });
+    await untilLines(thread, asEdited, ["Monday"]);
+    await topic.markRead((await topic.messages()).read_mark);
+
+    await subject.plan(["cut"]);
+    const writes = [
+      topic.publish("mine", { replyTo: hash }),
+      topic.publish("not in the thread", {}),
+      topic.set(hash, "reaction/yes", "1"),
+      topic.set(hash, "reaction/no", "1"),
+    ];
+    assert.deepEqual(await outcomes(writes), ["ok", "ok", "ok", "ok"]);
+    await untilLines(thread, asEdited, ["Monday", "mine"]);
+    await until("the owner has it", async () => {
+      return (await original.messages({ thread: hash })).messages.length === 2;
+    });
+    const last = await original.publish("last", { replyTo: hash });
+    await original.set(first.hash, "edit", "Friday");
+    await untilLines(thread, asEdited, ["Friday", "mine", "last"]);
+    await untilLines(channel, withCounts, ["question 3 yes=2* no=1*", "1 0"]);
+    assert.equal((await topic.unread()).count, 1);
+    const { reply_to, items } = await topic.message(last.hash);
+    assert.deepEqual([reply_to, items], [hash, [{ text: "last" }]]);
+
+    await topic.set(last.hash, "reaction/yes", "1");
+    await original.retract(first.hash);
+    await untilLines(thread, withCounts, [" 0", "mine 0", "last 0 yes=1*"]);
+    await untilLines(channel, withCounts, ["question 2 yes=2* no=1*", "1 0"]);
+    const older = await topic.messages({ thread: hash, before: last.hash, limit: 1 });
+    assert.deepEqual([older.messages.map(asEdited), older.status.has_older], [["mine"], true]);
+
+    const earlier = await topic.values(`thread/${hash}`);
+    await untilShown(earlier, ["an id=as release 0.3.0 replies"]);
+    for (const view of [channel, thread, earlier]) await view.close();
+    const refused = ["nonsense", "0".repeat(64)].map((replyTo) => topic.publish("x", { replyTo }));
+    assert.deepEqual(await outcomes(refused), ["invalid_input", "not_found"]);
+  },
+
   async "values follow the order of the calls, through lost replies"(t, subject) {
     const { topic } = await ownTopic(t, subject);
     const view = await topic.values("list");

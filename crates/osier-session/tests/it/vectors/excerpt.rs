@@ -88,12 +88,34 @@ pub(super) fn queries() -> Vec<Value> {
     ]
 }
 
-/// `VAL-14`.
-pub(super) fn omitted() -> Value {
-    let digests = kind(38)
+/// `VAL-14`, `THR-6`.
+pub(super) fn counts_and_replies() -> [Value; 2] {
+    let counts = kind(38)
         .field("one subject", [1])
-        .field("digest", [0xd1; 16]);
-    vector("Omitted", &digests)
+        .field("subject", [0xcc; 32])
+        .field("some values are left out", [1])
+        .field("digest", [0xd1; 16])
+        .field("one reaction", [1])
+        .field("length of its name", [2])
+        .field("name", b"+1")
+        .field("count", varint(300))
+        .field("replies", [7])
+        .field("with a digest", [1])
+        .field("digest", [0xd2; 16])
+        .field("the reader has replied", [1])
+        .field("seq", [9]);
+    let replies = kind(28)
+        .field("replies", [5])
+        .field("parent", [0xaa; 32])
+        .field("anchor: at a mark", [0])
+        .then(&mark())
+        .field("older", [50])
+        .field("newer", [0])
+        .field("with grants", [0]);
+    [
+        vector("Counts", &counts),
+        vector("Query, replies", &replies),
+    ]
 }
 
 fn mark() -> Fields {

@@ -28,7 +28,7 @@ fn message_vectors_hold() {
     vectors.extend(excerpt::queries());
     vectors.extend(super::closed::messages());
     vectors.extend(super::refresh::audit_messages());
-    vectors.push(excerpt::omitted());
+    vectors.extend(excerpt::counts_and_replies());
     vectors.extend(super::refresh::screen_messages());
     let names: Vec<String> = vectors.iter().map(name_of).collect();
     let kinds: std::collections::BTreeSet<&str> = names

@@ -19,7 +19,7 @@ use crate::{
 pub(super) struct Disagreement {
     since: Instant,
     providers: BTreeSet<NodeId>,
-    /// Those whose values differ. There are none if the unread counts do.
+    /// Those whose values or replies differ. There are none if the unread counts do.
     subjects: BTreeSet<SubjectId>,
 }
 
@@ -132,10 +132,15 @@ fn differing_subjects(one: &RangeEvidence, other: &RangeEvidence) -> Vec<Subject
     let (Some(one), Some(other)) = (&one.values, &other.values) else {
         return Vec::new();
     };
+    let have_counted = one.subjects.has_counts && other.subjects.has_counts;
     let mut differing = Vec::new();
     for (subject, set) in &one.subjects.sets {
-        let other_set = other.subjects.sets.get(subject);
-        if other_set.is_some_and(|other_set| !values_agree(set, other_set, has_same_log)) {
+        let Some(other_set) = other.subjects.sets.get(subject) else {
+            continue;
+        };
+        if !values_agree(set, other_set, has_same_log)
+            || have_counted && set.replies.digest != other_set.replies.digest
+        {
             differing.push(*subject);
         }
     }

@@ -6,7 +6,6 @@ use osier_core::{Control, Entry, EntryHash, Instant, NodeId, Retraction, Timesta
 use osier_policy::Heard;
 use osier_session::{
     Anchor, Appended, Excerpt, Extent, LogEnd, LogPrefix, Mark, MarkRange, Summary, UnreadCount,
-    is_message,
 };
 
 use crate::{
@@ -128,7 +127,8 @@ impl RangeEvidence {
 
     /// Takes in entries of the subscription. It does no harm if an excerpt had them already.
     pub(super) fn append(&mut self, entries: &[Verified<Entry>], follower: Follower<'_>) {
-        for entry in entries.iter().filter(|entry| is_message(entry)) {
+        let set = follower.scope.message_set();
+        for entry in entries.iter().filter(|entry| set.contains(entry)) {
             let mark = Mark::of(entry);
             if self.lacks(mark) {
                 self.bytes += entry.size();
@@ -180,7 +180,9 @@ impl RangeEvidence {
     pub(super) const fn covers(&self, scope: &Scope) -> bool {
         match scope {
             Scope::Messages => true,
-            Scope::MessagesWithValues | Scope::Values(_) => self.values.is_some(),
+            Scope::MessagesWithValues | Scope::Replies(_) | Scope::Values(_) => {
+                self.values.is_some()
+            }
             Scope::Unread(_) => self.unread.is_some(),
         }
     }

@@ -233,6 +233,7 @@ fn query_for(scope: &Scope, extent: Extent) -> Query {
     match scope {
         Scope::Messages => Query::Messages(extent),
         Scope::MessagesWithValues => Query::MessagesWithValues(extent),
+        Scope::Replies(thread) => Query::Replies(thread.0, extent),
         Scope::Values(query) => Query::Values {
             query: (**query).clone(),
             with_grants,

@@ -1,7 +1,8 @@
 //! The values that one provider has for a timeline, and how its subscription keeps them current (`VAL-10`).
 //!
 //! A set that has all slots of its subject can follow the log. One that leaves some out cannot: a new entry
-//! may replace one of those, or add to them. Such a subject is *in doubt* until it is fetched again.
+//! may replace one of those, or add to them. Such a subject is *in doubt* until it is fetched again. So is a message
+//! whose number of replies may have changed.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -68,6 +69,7 @@ impl ValueEvidence {
     pub(super) fn adopt(&mut self, answer: &Subjects) {
         let subjects = Arc::make_mut(&mut self.subjects);
         subjects.withheld_labels = answer.withheld_labels;
+        subjects.has_counts = answer.has_counts;
         for (subject, set) in &answer.sets {
             self.doubts.remove(subject);
             self.bytes += set.bytes();
@@ -113,6 +115,10 @@ impl ValueEvidence {
                 self.append_value(value, follower);
             } else if let Some(record) = Retraction::of(entry) {
                 records.insert((record.target(), entry.signer()));
+            } else if let Some(parent) = entry.reply_to().map(SubjectId::of_message) {
+                if self.subjects.has_counts && self.subjects.sets.contains_key(&parent) {
+                    self.doubt(parent, follower.now);
+                }
             } else if Label::is_withheld(entry) {
                 let count = &mut Arc::make_mut(&mut self.subjects).withheld_labels;
                 *count = count.saturating_add(1);
@@ -158,8 +164,8 @@ impl ValueEvidence {
         };
         for (subject, set) in &Arc::clone(&self.subjects).sets {
             let removes_listed = set.slots.values().any(is_removed);
-            // A record may name a value that is left out, or bring back one that a listed value had replaced.
-            if set.omitted > 0 || removes_listed && !set.is_whole() {
+            // A record may name a reply or a value that is left out, or bring back one that a listed value had replaced.
+            if set.omitted > 0 || set.replies.count > 0 || removes_listed && !set.is_whole() {
                 self.doubt(*subject, follower.now);
             }
             if removes_listed {

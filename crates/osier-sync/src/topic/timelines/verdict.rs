@@ -17,7 +17,7 @@ use osier_status::{DegradedReason, TopicPhase};
 use crate::{
     context::Context,
     reason,
-    timeline::TimelineVerdict,
+    timeline::{Scope, TimelineVerdict},
     topic::{
         base::Base, completion::Completion, history::History, peers::peer::Peer,
         timelines::Timeline,
@@ -209,7 +209,7 @@ fn outcome_without_answer(base: &Base, node: NodeId, timeline: &Timeline) -> Out
     let inquiry = timeline.inquiries.get(&node);
     if inability(base, node, timeline).is_some() {
         // Its messages are still worth waiting for.
-        let is_loading = timeline.wanted.scope.has_messages()
+        let is_loading = timeline.wanted.scope == Scope::MessagesWithValues
             && base.releases.of(node).has_excerpts()
             && inquiry
                 .is_none_or(|inquiry| inquiry.evidence.is_none() && inquiry.failure.is_none());

@@ -1,0 +1,216 @@
+//! Finds and counts the replies to a message (`THR-3`).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use osier_core::{EntryHash, EntryHeader, Kind, NodeId, OrderKey, Seq, SetSum, Thread};
+use osier_view::{Lsn, Mark, OutlineAuthor, View, ViewError, tips_of};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    limit::{FORKED_REPLIES_MAX, GAPS_SEARCHED_MAX},
+    refresh::Digest,
+};
+
+/// The threads of one snapshot.
+pub struct Threads<'a> {
+    view: &'a dyn View,
+    /// The replies whose pointers have yet to arrive.
+    strays: Vec<(Thread, Mark)>,
+}
+
+/// The replies to one message that have their content. The field order is the wire format.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReplyCount {
+    pub count: u64,
+    /// Stands for them, unless there are none.
+    pub digest: Option<Digest>,
+    /// The reader's last reply that the store has. The reader adds those that are still on their way.
+    pub own_last: Option<Seq>,
+}
+
+impl<'a> Threads<'a> {
+    pub fn new(view: &'a dyn View) -> Result<Self, ViewError> {
+        let mut strays = Vec::new();
+        // Every chain of a pruned store begins after a gap, and nothing that it counts is proven.
+        if view.hole_count() > 0 && view.summary().coverage.is_complete() {
+            for hash in entries_after_gaps(view)? {
+                strays.extend(stored_reply(view, hash)?);
+            }
+        }
+        Ok(Self { view, strays })
+    }
+
+    /// The places of a thread's replies, each with whether it has its content. A pointer may lie, so whoever reads
+    /// the messages must check them.
+    pub fn replies(
+        &self,
+        thread: Thread,
+        author: Option<&NodeId>,
+    ) -> Result<BTreeMap<Mark, bool>, ViewError> {
+        let mut pointers = Vec::new();
+        self.view.values(&thread.subject(), author, &mut |row| {
+            pointers.push(row.mark);
+            true
+        })?;
+        let mut replies = BTreeMap::new();
+        for pointer in pointers {
+            replies.extend(self.pointed_at(pointer)?);
+        }
+        for (of, mark) in &self.strays {
+            if *of == thread && author.is_none_or(|author| *author == mark.author()) {
+                replies.insert(*mark, true);
+            }
+        }
+        Ok(replies)
+    }
+
+    pub fn count(&self, thread: Thread, reader: NodeId) -> Result<ReplyCount, ViewError> {
+        let mut readable = SetSum::EMPTY;
+        let mut own_last = None;
+        for (mark, is_readable) in self.replies(thread, None)? {
+            if is_readable {
+                readable.insert(&mark.hash());
+            }
+            if mark.author() == reader {
+                own_last = own_last.max(mark.seq());
+            }
+        }
+        Ok(ReplyCount {
+            count: readable.count(),
+            digest: (readable.count() > 0).then(|| Digest::of(&readable)),
+            own_last,
+        })
+    }
+
+    /// Whether a reply may have been stored at or before a log position.
+    pub(crate) fn has_begun_by(&self, thread: Thread, position: Lsn) -> Result<bool, ViewError> {
+        let mut is_found = false;
+        self.view.values(&thread.subject(), None, &mut |row| {
+            is_found = row.position <= position;
+            !is_found
+        })?;
+        Ok(is_found || self.strays.iter().any(|(of, _)| *of == thread))
+    }
+
+    /// Reads no content, and never waits for a bucket.
+    fn pointed_at(&self, pointer: Mark) -> Result<Option<(Mark, bool)>, ViewError> {
+        let view = self.view;
+        let (author, time) = (pointer.author(), pointer.time());
+        for (seq, hash) in view.chain(&author, pointer.seq(), FORKED_REPLIES_MAX)? {
+            if Some(seq) != pointer.seq().and_then(Seq::next) {
+                break;
+            }
+            let Some(position) = view.place(&hash)? else {
+                continue;
+            };
+            let before = Lsn::new(position.get().saturating_sub(1));
+            let Some(outline) = view.outlines(before, 1)?.pop() else {
+                continue;
+            };
+            let follows = |header: EntryHeader| {
+                header.prev() == Some(pointer.hash()) && header.kind() == Kind::APPLICATION
+            };
+            if matches!(outline.author, OutlineAuthor::Offloaded(_))
+                || view.header(&hash)?.is_some_and(follows)
+            {
+                let mark = Mark::from_parts(OrderKey { time, hash }, author, seq.get());
+                return Ok(Some((mark, outline.is_readable)));
+            }
+        }
+        Ok(None)
+    }
+}
+
+impl std::fmt::Debug for Threads<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Threads({:?})", self.view.point())
+    }
+}
+
+/// Gossip can lose a pointer and deliver its reply, which then stands after a gap in its chain.
+fn entries_after_gaps(view: &dyn View) -> Result<BTreeSet<EntryHash>, ViewError> {
+    let mut authors = BTreeSet::new();
+    for hole in view.holes(None, GAPS_SEARCHED_MAX)? {
+        authors.extend(view.linked_by(&hole)?);
+    }
+    let share = GAPS_SEARCHED_MAX / authors.len().max(1);
+    let mut found = BTreeSet::new();
+    for author in authors {
+        let tips = tips_of(view, author)?;
+        let ends = tips.iter().take(share).map(|tip| Some(tip.seq));
+        for end in ends.chain([None]) {
+            found.extend(view.chain(&author, end, 1)?.pop().map(|(_, hash)| hash));
+        }
+    }
+    Ok(found)
+}
+
+/// `None` unless the entry is on disk, and names a parent.
+fn stored_reply(view: &dyn View, hash: EntryHash) -> Result<Option<(Thread, Mark)>, ViewError> {
+    let Some(position) = view.place(&hash)? else {
+        return Ok(None);
+    };
+    let item = view.small_item(position, Thread::ITEM, Thread::ITEM_BYTES)?;
+    let Some(thread) = item.and_then(|item| Thread::parse(&item)) else {
+        return Ok(None);
+    };
+    let header = view.header(&hash)?;
+    let header = header.filter(|header| header.kind() == Kind::APPLICATION);
+    Ok(header.map(|header| (thread, Mark::of_header(hash, &header))))
+}
+
+#[cfg(test)]
+mod tests {
+    use osier_core::{
+        Entry, Retraction, Verified,
+        testing::{Chain, secret, topic},
+    };
+    use osier_view::Source;
+
+    use super::*;
+    use crate::testing::MemorySource;
+
+    fn count(parent: &Entry, stored: &[Verified<Entry>]) -> ReplyCount {
+        let view = MemorySource::with(1, stored).view(topic()).unwrap();
+        let threads = Threads::new(&*view).unwrap();
+        threads
+            .count(Thread(parent.hash()), secret(2).node_id())
+            .unwrap()
+    }
+
+    /// `THR-3`.
+    #[test]
+    fn a_reply_counts_while_it_has_its_content_with_or_without_its_pointer() {
+        let parent = Chain::new(1).next(b"question");
+        let mut reader = Chain::new(2);
+        let [first_pointer, first] = reader.reply(&parent, "one");
+        let [pointer, reply] = reader.reply(&parent, "two");
+        let all = [
+            first_pointer.clone(),
+            first.clone(),
+            pointer.clone(),
+            reply.clone(),
+        ];
+        let whole = count(&parent, &all);
+        assert_eq!((whole.count, whole.own_last), (2, Seq::new(4)));
+        assert_eq!(count(&parent, &[first.clone(), reply.clone()]), whole);
+        assert_eq!(count(&parent, &all[..3]).count, 1);
+
+        let retracted = count(
+            &parent,
+            &[first_pointer, first, pointer, Retraction::erase(&reply)],
+        );
+        assert_eq!((retracted.count, retracted.own_last), (1, Seq::new(4)));
+        assert_eq!(count(&reply, &all), ReplyCount::default());
+    }
+
+    /// `THR-3`.
+    #[test]
+    fn the_other_side_of_a_fork_is_no_reply() {
+        let parent = Chain::new(1).next(b"question");
+        let [pointer, _] = Chain::new(3).reply(&parent, "lost");
+        let mut restored = Chain::new(3);
+        let stored = [pointer, restored.next(b"one"), restored.next(b"two")];
+        assert_eq!(count(&parent, &stored).count, 0);
+    }
+}
