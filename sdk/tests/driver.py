@@ -127,7 +127,7 @@ class Driver:
         if isinstance(value, TopicMessage | Value):
             return {**vars(value), "text": value.text, "person": value.person}
         if isinstance(value, ReplayStatus):
-            return {"complete": value.complete, "text": value.text}
+            return {name: getattr(value, name) for name in ("complete", "code", "text", "details")}
         if isinstance(value, Snapshot | ValuesSnapshot):
             return vars(value)
         if is_dataclass(value) and not isinstance(value, type):

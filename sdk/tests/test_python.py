@@ -46,7 +46,7 @@ def test_status_says_why_a_topic_is_incomplete(node: Node, tmp_path: Path) -> No
     assert osier.status("lobby")["complete"]
     status = osier.status("photos")
     assert not status["complete"]
-    assert status["text"].startswith(("Waiting for", "No trusted provider"))
+    assert status["details"].startswith(("Waiting for", "No trusted provider"))
     assert status["complete_until"] is None
     assert osier.status("lobby")["complete_until"]
 

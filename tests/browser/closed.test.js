@@ -122,7 +122,7 @@ test("a halted space says why, and offers only what can end the halt", async (t)
     ...real,
     members: [...real.members, { id: other, role: "member", devices: [other] }],
     halt: "lost_removal",
-    text: "A removal was lost.",
+    details: "A removal was lost.",
     lost: [{ text: "removed <i>abababab</i>", removal: true }],
   };
   const page = await logIn(t, browser, owner);
@@ -131,12 +131,12 @@ test("a halted space says why, and offers only what can end the halt", async (t)
     route.fulfill({ contentType: "text/event-stream", body: `data: ${JSON.stringify(roster)}\n\n` }),
   );
   await openSpace(page, NAME);
-  await page.getByRole("alert").getByText(roster.text).waitFor();
+  await page.getByRole("alert").getByText(roster.details).waitFor();
   await page.getByText("removed <i>abababab</i>").waitFor();
   await page.getByText("The members may have changed").waitFor();
   assert.deepEqual(await controls(page), ["Remove"]);
-  Object.assign(roster, { halt: "forked", text: "The roster has forked." });
-  await page.getByRole("alert").getByText(roster.text).waitFor();
+  Object.assign(roster, { halt: "forked", details: "The roster has forked." });
+  await page.getByRole("alert").getByText(roster.details).waitFor();
   assert.deepEqual(await controls(page), []);
 });
 

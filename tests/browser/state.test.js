@@ -22,7 +22,7 @@ const PROVIDER = {
 };
 
 const status = (kind, text, more) => ({
-  complete: kind === "synced", badge: { kind, text: kind }, text, brief: `briefly ${kind}`,
+  complete: kind === "synced", badge: { kind, text: kind }, details: text, brief: `briefly ${kind}`,
   progress: null, missing: null, ...more,
 });
 
@@ -96,7 +96,7 @@ test("every state has its badge and its reason", async (t) => {
     change.topic = state.topic;
     await page.locator("#badge", { hasText: new RegExp(`^${name}$`) }).waitFor();
     await page.locator("#topics .badge", { hasText: name }).waitFor();
-    await page.getByText(state.topic.status.text, { exact: true }).waitFor();
+    await page.getByText(state.topic.status.details, { exact: true }).waitFor();
     if (state.lag) await page.locator("#lag-now", { hasText: state.lag }).waitFor();
     if (state.provider) {
       await page.locator("#providers li", { hasText: state.provider }).waitFor();

@@ -94,12 +94,11 @@ pub struct TopicContext {
     pub relays: osier::internal::RelayUse,
     /// The server of the topic's closed space.
     pub sequencer: Option<NodeId>,
-    /// Why a closed space keeps the topic from this node.
-    pub no_access: Option<&'static str>,
+    /// Present if a closed space keeps the topic from this node.
+    pub no_access: Option<osier::internal::RosterAccess>,
     pub lost_before: Option<osier::Timestamp>,
     /// The entries of removed devices that wait for an admin.
     pub set_aside: u64,
-
     pub undelivered: u64,
 }
 
@@ -141,12 +140,9 @@ impl TopicContext {
             detail,
             relays: topic.relay_use(),
             sequencer: access.map(|access| access.sequencer),
-
             set_aside: access.map_or(0, |access| access.set_aside),
             undelivered: 0,
-            no_access: access
-                .filter(|access| access.is_barred)
-                .map(crate::wording::roster::no_access),
+            no_access: access.filter(|access| access.is_barred),
         }
     }
 

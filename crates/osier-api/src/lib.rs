@@ -29,13 +29,14 @@ mod relay;
 mod roster;
 mod space;
 mod space_link;
+mod state_code;
 mod status;
 mod timeline;
 mod topic;
 mod trust;
 mod unread;
 mod value;
-mod view_code;
+mod warning;
 mod wording;
 
 use std::fmt::Display;

@@ -12,8 +12,11 @@ pub struct Roster {
     /// The member whose device this node is, or was.
     #[schema(required = true)]
     pub me: Option<Hex>,
-    /// `membership` and `halt` in a sentence.
+    /// `membership` and `halt` in one line for an app's users.
     pub text: String,
+    /// The same for an operator, with the way out.
+    #[serde(default)]
+    pub details: String,
     /// By id.
     pub members: Vec<RosterMember>,
     /// Those that are open.
@@ -249,6 +252,12 @@ impl std::fmt::Debug for RosterChange {
     }
 }
 
+impl Roster {
+    pub fn for_operator(&self) -> &str {
+        crate::for_operator(&self.details, &self.text)
+    }
+}
+
 impl From<&osier::Roster> for Roster {
     fn from(roster: &osier::Roster) -> Self {
         let lost = |change: &osier::LostChange| LostChange {
@@ -263,7 +272,8 @@ impl From<&osier::Roster> for Roster {
                 _ => Membership::Unlisted,
             },
             me: roster.me.map(hex),
-            text: wording::roster::describe(roster).to_owned(),
+            text: wording::end_user::roster_text(roster),
+            details: wording::roster::describe(roster).to_owned(),
             members: roster.members.iter().map(RosterMember::new).collect(),
             invites: roster.invites.iter().map(RosterInvite::new).collect(),
             topics: roster.topics.iter().map(RosterTopic::new).collect(),

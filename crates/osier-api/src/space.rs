@@ -6,7 +6,9 @@ use osier::{
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::{Badge, Entry, Hex, Role, hex, wording};
+use crate::{
+    Badge, Entry, Hex, Role, for_operator, hex, state_code::StateCode, warning::Warning, wording,
+};
 
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Spaces {
@@ -66,10 +68,16 @@ pub struct SpaceState {
     #[serde(default)]
     #[schema(required)]
     pub badge: Badge,
-    /// The verdict in a sentence.
+    /// The state, for programs, such as `complete` or `loading`. Treat an unknown one like `unconfirmed`.
+    #[serde(default)]
+    pub code: String,
+    /// One line for an app's users.
     #[serde(default)]
     #[schema(required)]
     pub text: String,
+    /// The same for an operator, with topics, causes and commands in backticks.
+    #[serde(default)]
+    pub details: String,
     /// The version of the list that this node knows; null until it has come.
     pub version: Option<u64>,
     #[schema(inline)]
@@ -292,6 +300,10 @@ fn peer() -> Role {
 }
 
 impl SpaceState {
+    pub fn for_operator(&self) -> &str {
+        for_operator(&self.details, &self.text)
+    }
+
     fn of(space: &osier::Space, state: &osier::SpaceState, completion: &SpaceCompletion) -> Self {
         let access = space.control().roster_access().ok().flatten();
         Self::new(state, completion, access)
@@ -303,12 +315,18 @@ impl SpaceState {
         access: Option<RosterAccess>,
     ) -> Self {
         let incomplete = IncompleteTopic::all(completion);
-        let (badge, text) = wording::space::describe(state, &incomplete, access);
+        let (badge, details) = wording::space::describe(state, &incomplete, access);
+        let code = StateCode::of_space(&state.verdict, &incomplete, access);
+        let loss = access
+            .and_then(|access| access.lost_before)
+            .map(|_| Warning::Lost);
         Self {
             complete: completion.is_complete(),
             incomplete,
             badge,
-            text,
+            code: code.as_str().to_owned(),
+            text: wording::end_user::history_text(code, loss.as_slice()),
+            details,
             cursor: None,
             verdict: match state.verdict {
                 osier::SpaceVerdict::ControlPending => SpaceVerdict::ControlPending,

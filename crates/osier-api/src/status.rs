@@ -8,6 +8,12 @@ use crate::{Away, Completion};
 /// Whether a topic is complete, and if not, why.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 pub struct Status {
+    /// The state, for programs, such as `complete`, `loading` or `unreachable`. Treat an unknown one like `unconfirmed`.
+    #[serde(default)]
+    pub code: String,
+    /// What else a person should know, such as `undelivered` or `away`, the most important first.
+    #[serde(default)]
+    pub warnings: Vec<String>,
     /// Whether the history is confirmed back to its beginning.
     pub complete: bool,
     #[serde(flatten)]
@@ -19,8 +25,11 @@ pub struct Status {
     pub badge: Badge,
     /// A few words for a list.
     pub brief: String,
-    /// Full sentences, with commands in backticks.
+    /// One line for an app's users.
     pub text: String,
+    /// The same for an operator, with node ids, causes and commands in backticks.
+    #[serde(default)]
+    pub details: String,
     /// The largest running transfer.
     pub progress: Option<Progress>,
     /// At least this many entries are missing; null when unknown.
@@ -36,6 +45,17 @@ pub struct Status {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub lost_before: Option<u64>,
+}
+
+impl Status {
+    pub fn for_operator(&self) -> &str {
+        for_operator(&self.details, &self.text)
+    }
+}
+
+/// A status's `details`. A node of release 0.3.0 has them in its `text`.
+pub fn for_operator<'a>(details: &'a str, text: &'a str) -> &'a str {
+    if details.is_empty() { text } else { details }
 }
 
 #[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]

@@ -6,7 +6,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use crate::{
     Away, Entry, Hex, Item, Topic, Value, ValueTotals,
-    view_code::ViewCode,
+    state_code::StateCode,
     wording::{end_user, timeline as wording},
 };
 
@@ -179,7 +179,7 @@ impl TimelineStatus {
     /// `topic` explains why the topic is not complete.
     pub fn new(status: &osier::TimelineStatus, topic: Option<&Topic>, relays: &RelayUse) -> Self {
         let reason = |unproven| wording::reason(unproven, wording::MESSAGES);
-        let code = ViewCode::of(status.unproven.as_ref());
+        let code = StateCode::of(status.unproven.as_ref());
         Self {
             code: code.as_str().to_owned(),
             proven: status.is_proven(),

@@ -32,7 +32,7 @@ pub struct Topic {
     /// When its history counts as complete, as `POST /v1/topics/{t}/rule` takes it.
     pub rule: String,
     pub phase: Phase,
-    /// Why it is not complete, in a sentence for people; null when it is.
+    /// Why it is not complete, in sentences for an operator; null when it is.
     pub why: Option<String>,
     #[serde(default)]
     #[schema(required)]
@@ -130,7 +130,7 @@ impl Topic {
             light_members: context.detail.light_members,
             rule: info.rule.to_string(),
             phase: state.map_or(Phase::Offline, |state| state.phase.into()),
-            why: (!status.complete).then(|| status.text.clone()),
+            why: (!status.complete).then(|| status.details.clone()),
             status,
             entries: info.entries,
             authors: info.authors,

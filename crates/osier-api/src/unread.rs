@@ -7,7 +7,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use crate::{
     Away, Hex, hex,
-    view_code::ViewCode,
+    state_code::StateCode,
     wording::{end_user, timeline as wording},
 };
 
@@ -42,7 +42,7 @@ pub struct Unread {
 impl Unread {
     pub fn new(topic: osier::TopicId, name: &str, unread: &osier::Unread) -> Self {
         let reason = |unproven| wording::reason(unproven, wording::MESSAGES);
-        let code = ViewCode::of(unread.unproven.as_ref());
+        let code = StateCode::of(unread.unproven.as_ref());
         Self {
             code: code.as_str().to_owned(),
             topic: hex(topic),
@@ -82,13 +82,13 @@ pub struct UnreadStatus {
 
 impl UnreadStatus {
     pub fn new(unproven: Option<&osier::Unproven>) -> Self {
-        let code = ViewCode::of(unproven);
+        let code = StateCode::of(unproven);
         let reason = unproven.map(|unproven| wording::reason(unproven, wording::MESSAGES));
         let text = end_user::unread_text(code);
         Self {
             code: code.as_str().to_owned(),
-            proven: code == ViewCode::Proven,
-            loading: code == ViewCode::Loading,
+            proven: code == StateCode::Proven,
+            loading: code == StateCode::Loading,
             details: reason.clone().unwrap_or_else(|| text.clone()),
             reason,
             text,

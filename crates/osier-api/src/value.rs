@@ -6,7 +6,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use crate::{
     Away, Draft, Hex, Item, hex,
-    view_code::ViewCode,
+    state_code::StateCode,
     wording::{end_user, timeline as wording},
 };
 
@@ -106,7 +106,7 @@ pub struct ValueStatus {
 impl ValueStatus {
     pub fn new(update: &osier::ValueUpdate, relays: &RelayUse) -> Self {
         let reason = |unproven| wording::reason(unproven, wording::VALUES);
-        let code = ViewCode::of(update.unproven.as_ref());
+        let code = StateCode::of(update.unproven.as_ref());
         Self {
             code: code.as_str().to_owned(),
             proven: update.is_proven(),

@@ -131,7 +131,7 @@ pub(crate) fn one_line(text: &str) -> String {
 
 /// A view's status for an operator.
 pub(crate) fn details(details: &str, text: &str) -> String {
-    one_line(if details.is_empty() { text } else { details })
+    one_line(osier_api::for_operator(details, text))
 }
 
 pub(crate) fn or_dash(value: Option<impl Display>) -> String {

@@ -27,7 +27,7 @@ async function group(space) {
 async function rosterOf(space) {
   const known = byId(space.id);
   // A roster can be large. The version changes with its topics, and the text with a removal or halt.
-  const isCurrent = known?.space.version === space.version && known.space.text === space.text;
+  const isCurrent = known?.space.version === space.version && known.space.details === space.details;
   if (isCurrent && known.roster) return known.roster;
   try {
     return await node.read(`/v1/spaces/${space.id}/roster`);

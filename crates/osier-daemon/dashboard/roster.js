@@ -5,7 +5,7 @@ import * as node from "./node.js";
 
 export const SERVER_WAIT = "Waiting for the space's server…";
 
-/** Whether `roster.text` says why this node gets or writes nothing. @param {Roster} roster */
+/** Whether `roster.details` says why this node gets or writes nothing. @param {Roster} roster */
 export const hasTrouble = (roster) => roster.halt !== null || isOutside(roster);
 
 /** Whether this node no longer learns of changes. @param {Roster} roster */

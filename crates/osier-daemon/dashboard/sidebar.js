@@ -36,7 +36,7 @@ export function show(all, selected) {
     set(link, { href: `#space=${id}`, "aria-current": id === selected ? "page" : undefined });
     label(link, { id, name }, spaces);
     badge(find(link, ".badge"), state.badge);
-    prose(find(link, ".brief"), `${closed ? "Closed" : "Open"} space. ${state.text}`);
+    prose(find(link, ".brief"), `${closed ? "Closed" : "Open"} space. ${state.details}`);
     set(find(row, "ul"), { "aria-label": `Topics of ${name}` });
     const listed = ordinary.filter((topic) => group.topics.has(topic.id));
     changes.push(...topics(find(row, "ul"), listed, selected));

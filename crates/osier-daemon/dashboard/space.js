@@ -51,7 +51,7 @@ export function show(current) {
   document.title = `${current.name}: ${current.badge.text} - Osier`;
   text(at("space-name"), current.name);
   badge(at("space-badge"), current.badge);
-  prose(at("space-text"), current.text);
+  prose(at("space-text"), current.details);
   at("space-open").hidden = current.closed;
   at("space-closed").hidden = !current.closed;
   set(at("space-control"), { href: `#topic=${current.id}` });
@@ -82,7 +82,7 @@ function draw(id, roster) {
   at("space-trouble").hidden = !hasTrouble(roster);
   // The space's own text is then the same sentence.
   at("space-text").hidden = hasTrouble(roster);
-  prose(at("space-trouble"), roster.text);
+  prose(at("space-trouble"), roster.details);
   const loss = lossNotice(Math.max(0, ...roster.topics.map((topic) => topic.lost_before ?? 0)));
   at("space-loss").hidden = !loss;
   text(at("space-loss"), loss);

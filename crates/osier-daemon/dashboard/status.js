@@ -24,10 +24,10 @@ export function show(topic) {
   const failing = keepers.filter(isFailing).length;
   at("badge-more").hidden = !(failing && topic.phase === "synced");
   badge(at("badge-more"), { kind: "degraded", text: `${plural(failing, "provider")} failing` });
-  prose(at("verdict"), topic.status.text);
+  prose(at("verdict"), topic.status.details);
   const loss = lossNotice(topic.status.lost_before);
   // Only a synced topic says so in its own text.
-  at("topic-loss").hidden = !loss || localTimes(topic.status.text).includes(loss);
+  at("topic-loss").hidden = !loss || localTimes(topic.status.details).includes(loss);
   text(at("topic-loss"), loss);
   showSpace(topic);
   historyBar(topic.status);
@@ -71,9 +71,9 @@ function writers(topic) {
 /** @param {Topic} topic */
 function showSpace(topic) {
   const group = grouping.ofTopic(topic.id);
-  const trouble = group?.roster && hasTrouble(group.roster) ? group.roster.text : "";
+  const trouble = group?.roster && hasTrouble(group.roster) ? group.roster.details : "";
   // A topic that this node no longer gets says so in its own text.
-  at("topic-trouble").hidden = !trouble || topic.status.text.includes(trouble);
+  at("topic-trouble").hidden = !trouble || topic.status.details.includes(trouble);
   prose(at("topic-trouble"), trouble);
   at("in-space").hidden = !group;
   if (!group) return;

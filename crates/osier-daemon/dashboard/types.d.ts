@@ -28,7 +28,7 @@ interface Topic {
     complete: boolean;
     badge: Badge;
     brief: string;
-    text: string;
+    details: string;
     progress: { received: number; expected: number } | null;
     missing: number | null;
     pending: number;
@@ -81,7 +81,7 @@ interface Space extends Named {
   closed: boolean;
   complete: boolean;
   badge: Badge;
-  text: string;
+  details: string;
   version: number | null;
   topics: Named[];
 }
@@ -89,7 +89,7 @@ interface Space extends Named {
 interface Roster {
   membership: "device" | "archive" | "removed" | "unlisted";
   me: string | null;
-  text: string;
+  details: string;
   members: RosterMember[];
   invites: RosterInvite[];
   topics: RosterTopic[];

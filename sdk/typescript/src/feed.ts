@@ -3,6 +3,7 @@
 import { closed, hasCode, hasStatus, OsierError } from "./error.js";
 import { type Broken, RETRY_MS } from "./follow.js";
 import { sleep } from "./sleep.js";
+import { TEXTS } from "./status.js";
 import type { Transport } from "./transport.js";
 
 /** An idle stream sends a line every 15 s. A node that misses one proves nothing any more. */
@@ -21,12 +22,6 @@ export interface Unconnected {
   text: string;
   details: string;
 }
-
-const TEXTS = {
-  loading: "Loading.",
-  disconnected: "Reconnecting. This may be out of date.",
-  ended: "Not updated any more.",
-};
 
 export function unconnected(code: Unconnected["code"], reason: string): Unconnected {
   const loading = code === "loading";

@@ -3,6 +3,7 @@ import { isMessage, type TopicMessage, topicMessage } from "./content.js";
 import { closed, hasCode, OsierError } from "./error.js";
 import { type Disconnected, reconnecting } from "./follow.js";
 import { Handle } from "./handle.js";
+import { detailsOf, TEXTS } from "./status.js";
 import { type Transport, topicPath, withQuery } from "./transport.js";
 
 /** A message that has its content. */
@@ -13,8 +14,12 @@ export interface ReplayMessage extends TopicMessage {
 export interface ReplayStatus {
   /** Whether the callback has had the whole history, and the node is up to date right now. */
   complete: boolean;
-  /** One line to show. Unless `complete`, it says what the replay waits for, or why it has ended. */
+  /** The state, such as `"complete"`, `"loading"` or `"unreachable"`. */
+  code?: string;
+  /** One line for the app's users. */
   text: string;
+  /** For an operator: what the replay waits for, or why it has ended. */
+  details?: string;
   /** Why the replay has ended, or null while it runs. */
   error: Error | null;
 }
@@ -33,11 +38,22 @@ const LOSS_TEXT = "All that is left is here. Messages may have been lost with a 
 /** It does not say "whole", because no event tells of a loss that is declared later. */
 const COMPLETE_TEXT = "The history is up to date.";
 
-/** After these events, the history is not known to be complete. */
-const SETBACKS = ["disconnected", "behind", "diverged", "history_sync_failed"];
+type Code = keyof typeof TEXTS;
+
+/** The state after each event that leaves the history not known to be complete. */
+const SETBACKS: Partial<Record<string, Code>> = {
+  disconnected: "disconnected",
+  behind: "loading",
+  diverged: "diverged",
+  history_sync_failed: "unconfirmed",
+};
 
 /** These events say what a replay is waiting for. */
 const STEPS = ["sync_started", "progress", "history_sync_degraded", "history_truncated"];
+
+function incomplete(code: Code, details: string): ReplayStatus {
+  return { complete: false, code, text: TEXTS[code], details, error: null };
+}
 
 /** Passes a topic's whole history to a callback, and then its new messages, until you close it. */
 export class Replay extends Handle {
@@ -50,7 +66,7 @@ export class Replay extends Handle {
   readonly #abort = new AbortController();
   #resolve: () => void = () => {};
   #reject: (error: Error) => void = () => {};
-  #status: ReplayStatus = { complete: false, text: OPENING_TEXT, error: null };
+  #status: ReplayStatus = incomplete("loading", OPENING_TEXT);
   #cursor = "start";
   #completeText = COMPLETE_TEXT;
   #hasDelivered = false;
@@ -104,6 +120,7 @@ export class Replay extends Handle {
   }
 
   async #receive(event: Message | Disconnected): Promise<void> {
+    const setback = SETBACKS[event.type];
     if (event.type === "entry") {
       const message = topicMessage(event.entry);
       if (!isMessage(message) || !message.bytes) return;
@@ -112,26 +129,32 @@ export class Replay extends Handle {
     } else if (event.type === "state") {
       this.#completeText = event.status.lost_before ? LOSS_TEXT : COMPLETE_TEXT;
       // A state comes before the entries that it counts.
-      this.#show(false, event.status.complete ? READING_TEXT : event.status.text);
+      const { complete, code = "loading", text } = event.status;
+      const waiting = incomplete("loading", detailsOf(event.status));
+      // Recent messages are all that the topic had, and the replay is about to get the rest.
+      if (code !== "recent") Object.assign(waiting, { code, text });
+      this.#show(complete ? incomplete("loading", READING_TEXT) : waiting);
     } else if (event.type === "history_synced") {
       const isComplete = event.coverage === "complete" && !event.as_of;
-      this.#show(isComplete, isComplete ? this.#completeText : event.text);
+      const text = this.#completeText;
+      const whole = { complete: true, code: "complete", text, details: text, error: null };
+      this.#show(isComplete ? whole : incomplete("unconfirmed", event.text));
     } else if (event.type === "gap" || event.type === "withdrawn") {
       if (!this.#hasDelivered) return;
       const hint = "discard what the replay has built, and call replay again";
       throw new OsierError(event.text, hint, undefined, "start_over");
-    } else if (SETBACKS.includes(event.type)) {
-      this.#show(false, event.text);
+    } else if (setback) {
+      this.#show(incomplete(setback, event.text));
     } else if (STEPS.includes(event.type) && !this.#status.complete) {
-      this.#show(false, event.text);
+      this.#show(incomplete("loading", event.text));
     }
   }
 
-  #show(complete: boolean, text: string): void {
-    if (this.#status.error || text === this.#status.text) return;
-    this.#status = { complete, text, error: null };
+  #show(status: ReplayStatus): void {
+    if (this.#status.error || status.details === this.#status.details) return;
+    this.#status = status;
     this.#notify();
-    if (!complete) return;
+    if (!status.complete) return;
     this.#wasComplete = true;
     this.#resolve();
   }
@@ -139,7 +162,7 @@ export class Replay extends Handle {
   #end(error: Error): void {
     if (this.#status.error) return;
     this.#abort.abort();
-    this.#status = { complete: false, text: `Not updated any more: ${error.message}`, error };
+    this.#status = { ...incomplete("ended", error.message), error };
     this.#notify();
     // An app that closes the replay need not be waiting for it.
     if (hasCode(error, "closed")) this.complete.catch(() => {});

@@ -28,6 +28,7 @@ import {
   type SettleOptions,
 } from "./roster.js";
 import { sleep } from "./sleep.js";
+import { detailsOf } from "./status.js";
 import { wellFormed, withoutLineEnd } from "./text.js";
 import { type CreateTopicOptions, TopicHandle, type UnreadOptions } from "./topic.js";
 import { escapeValue, spacePath, type Transport, topicPath } from "./transport.js";
@@ -398,9 +399,9 @@ export async function awaitList(
   let failedAt: number | undefined;
   let checkedText: string | undefined;
   for (;;) {
-    // A roster can be large, and what matters here also changes the space's text.
-    if (space.closed && space.control === "pending" && space.text !== checkedText) {
-      checkedText = space.text;
+    // A roster can be large, and what matters here also changes the space's details.
+    if (space.closed && space.control === "pending" && detailsOf(space) !== checkedText) {
+      checkedText = detailsOf(space);
       const roster = await transport.request<Roster>("GET", `${spacePath(space.id)}/roster`);
       requireAccess(space.name, roster);
       if (roster.halt) return space;
@@ -432,7 +433,7 @@ async function isReceiving(transport: Transport, space: Space): Promise<boolean>
 async function noList(transport: Transport, space: Space): Promise<OsierError> {
   // The topic that holds the list knows which provider has failed, and why.
   const { status } = await transport.request<Topic>("GET", topicPath(space.id));
-  const reason = status.complete ? space.text : status.text;
+  const reason = detailsOf(status.complete ? space : status);
   const error = `cannot get the topics of the space ${JSON.stringify(space.name)}: ${reason}`;
   const advice = "The node keeps trying, so call joinSpace again later.";
   return new OsierError(`${error} ${advice}`, undefined, undefined, "no_list");

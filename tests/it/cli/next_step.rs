@@ -31,7 +31,12 @@ fn restored(node: Node) -> (Folder, String) {
 }
 
 fn status_with(node: &Node, topic: &str, words: &str) -> String {
-    let text = |state: &Value| state["status"]["text"].as_str().expect("a text").to_owned();
+    let text = |state: &Value| {
+        state["status"]["details"]
+            .as_str()
+            .expect("a text")
+            .to_owned()
+    };
     text(&node.until_state(topic, |state| text(state).contains(words)))
 }
 

@@ -163,7 +163,7 @@ fn a_full_topic_says_so_stops_no_other_and_can_be_emptied() {
     bot.publish_lines(TOPIC, &lines(&spam, 2));
     owner.until_status(TOPIC, |status| {
         !is_complete(status)
-            && status["status"]["text"]
+            && status["status"]["details"]
                 .to_string()
                 .contains("limit of 100000 bytes")
     });

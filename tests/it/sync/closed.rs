@@ -125,8 +125,9 @@ fn a_removed_device_gets_nothing_new_and_is_told() {
         sleep(QUIET);
         let shown = json_of(&device.data(), &["space", "show", "club"]);
         assert_eq!(shown["complete"], false, "{shown}");
+        assert_eq!(shown["code"], "removed");
         assert!(
-            shown["text"]
+            shown["details"]
                 .as_str()
                 .unwrap()
                 .contains("no longer in the space"),

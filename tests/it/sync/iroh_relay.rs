@@ -52,7 +52,7 @@ fn nodes_behind_separate_nats_sync_through_the_relay_of_a_third() {
 
     let b = Node::joined(&home_b.everywhere(), &ticket, "peer");
     b.until_status("notes", |status| {
-        let text = status["status"]["text"].as_str().unwrap_or_default();
+        let text = status["status"]["details"].as_str().unwrap_or_default();
         text.contains(&format!("only through the iroh relay {url}")) && text.contains("--use-relay")
     });
     assert_eq!(b.status("notes")["entries"], 0);

@@ -137,7 +137,7 @@ fn the_old_server_hands_over_and_the_owner_ends_the_notice() {
     wait_until("the member is told", || {
         let status = &page(&member)["status"];
         status["lost_before"].is_u64()
-            && status["text"]
+            && status["details"]
                 .as_str()
                 .is_some_and(|text| text.contains("may have been lost"))
     });

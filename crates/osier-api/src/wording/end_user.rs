@@ -1,22 +1,22 @@
-//! The line that an app shows about a timeline, values or unread counts.
+//! The line that an app shows about a view, a topic, a space or a roster.
 //!
 //! Its readers know no node ids and no terms of the protocol. To them, an archive is a server.
 
-use osier::{TimelineStatus, ValueUpdate};
+use osier::{Membership, Roster, TimelineStatus, ValueUpdate};
 
-use super::join;
-use crate::view_code::ViewCode;
+use super::{join, status_text};
+use crate::{state_code::StateCode, warning::Warning};
 
 pub(crate) fn timeline_text(status: &TimelineStatus) -> String {
     let proven = if status.lost_before.is_some() {
-        "Some earlier messages may have been lost with a server."
+        warning_text(Warning::Lost)
     } else if status.is_topic_complete {
         "The whole history is here."
     } else {
         "These messages are up to date."
     };
     let state = state(
-        ViewCode::of(status.unproven.as_ref()),
+        StateCode::of(status.unproven.as_ref()),
         proven,
         "Messages may be missing",
     );
@@ -29,7 +29,7 @@ pub(crate) fn timeline_text(status: &TimelineStatus) -> String {
 
 pub(crate) fn values_text(update: &ValueUpdate) -> String {
     let state = state(
-        ViewCode::of(update.unproven.as_ref()),
+        StateCode::of(update.unproven.as_ref()),
         "This is up to date.",
         "This may be out of date",
     );
@@ -41,8 +41,8 @@ pub(crate) fn values_text(update: &ValueUpdate) -> String {
     )
 }
 
-pub(crate) fn unread_text(code: ViewCode) -> String {
-    if matches!(code, ViewCode::ByDate | ViewCode::StoppedEarly) {
+pub(crate) fn unread_text(code: StateCode) -> String {
+    if matches!(code, StateCode::ByDate | StateCode::StoppedEarly) {
         return "Some unread counts are estimates.".to_owned();
     }
     state(
@@ -52,29 +52,94 @@ pub(crate) fn unread_text(code: ViewCode) -> String {
     )
 }
 
-/// `doubt` says what it means that the view is not proven.
-fn state(code: ViewCode, proven: &str, doubt: &str) -> String {
-    let cause = match code {
-        ViewCode::Proven => return proven.to_owned(),
-        ViewCode::Loading => return "Waiting for the server.".to_owned(),
-        ViewCode::NoAccess => return "You have no access to this now.".to_owned(),
-        ViewCode::NoSuchMessage => return "There is no such message.".to_owned(),
-        ViewCode::Unreachable => "a server cannot be reached. Trying again",
-        ViewCode::Unconfirmed | ViewCode::ByDate | ViewCode::StoppedEarly => {
-            "the server cannot confirm what it has. Trying again"
+/// For a topic or a space.
+pub(crate) fn history_text(code: StateCode, warnings: &[Warning]) -> String {
+    let complete = if warnings.contains(&Warning::Lost) {
+        "All that is left is here."
+    } else {
+        "The whole history is here."
+    };
+    let is_up_to_date = matches!(code, StateCode::Complete | StateCode::Recent);
+    // The state has said already that something may be missing.
+    let told = warnings
+        .iter()
+        .filter(|warning| is_up_to_date || **warning != Warning::Away);
+    let caveats = told.map(|warning| warning_text(*warning).to_owned());
+    status_text(
+        state(code, complete, "Messages may be missing"),
+        caveats.collect(),
+        None,
+    )
+}
+
+pub(crate) fn roster_text(roster: &Roster) -> String {
+    let usual = if roster.membership == Membership::Archive {
+        "This is a server of the space."
+    } else {
+        "You are a member of this space."
+    };
+    let code = StateCode::of_roster(roster.membership, roster.halt);
+    state(code.unwrap_or(StateCode::Proven), usual, "")
+}
+
+const fn warning_text(warning: Warning) -> &'static str {
+    match warning {
+        Warning::Undelivered => {
+            "Some of your messages were not sent, because you lost the right to write here."
         }
-        ViewCode::NoArchive => "no server can confirm what is here",
-        ViewCode::Diverged => "the servers disagree",
-        ViewCode::Storage => "this device cannot save changes",
-        ViewCode::Indexing => "this device is finishing an update",
-        ViewCode::NotRunning => "syncing is turned off",
+        Warning::Refused => "The server does not take your messages now.",
+        Warning::Lost => "Some earlier messages may have been lost with a server.",
+        Warning::Away => "A server cannot be reached, and may have more.",
+        Warning::Withheld => "Some changes could not be loaded.",
+        Warning::Clock => "This device's clock seems to be wrong.",
+    }
+}
+
+/// `doubt` says what it means that the view is not proven.
+fn state(code: StateCode, proven: &str, doubt: &str) -> String {
+    let cause = match code {
+        StateCode::Proven | StateCode::Complete => return proven.to_owned(),
+        StateCode::Recent => return "Recent messages are here, and up to date.".to_owned(),
+        StateCode::NoList => return "Waiting for the owner to set this space up.".to_owned(),
+        StateCode::Removed => {
+            return "This device was removed from the space. To return, ask for a new invite."
+                .to_owned();
+        }
+        StateCode::Unlisted => {
+            return "The space does not know this device. To return, ask for a new invite."
+                .to_owned();
+        }
+        StateCode::Halted => {
+            return "Nothing can be written until the owner or an admin has repaired the space."
+                .to_owned();
+        }
+        StateCode::AsOf => "only a backup can be reached",
+        StateCode::Recovering => {
+            "this device is getting lost messages back, and sends none until then"
+        }
+        StateCode::DuplicateKey => "a copy of this device's data is in use elsewhere",
+        StateCode::Loading => return "Waiting for the server.".to_owned(),
+        StateCode::NoAccess => return "You have no access to this now.".to_owned(),
+        StateCode::NoSuchMessage => return "There is no such message.".to_owned(),
+        StateCode::Unreachable => "a server cannot be reached. Trying again",
+        StateCode::Unconfirmed | StateCode::ByDate | StateCode::StoppedEarly => {
+            "no server can confirm this now. Trying again"
+        }
+        StateCode::NoArchive => "no server can confirm what is here",
+        StateCode::Diverged => "the servers disagree",
+        StateCode::Storage => "this device cannot save changes",
+        StateCode::Indexing => "this device is finishing an update",
+        StateCode::NotRunning => "syncing is turned off",
     };
     format!("{doubt}: {cause}.")
 }
 
 fn with_caveats(state: String, has_absent_server: bool, withheld: u64) -> String {
-    let absence = has_absent_server.then_some("A server cannot be reached, and may have more.");
-    let gaps = (withheld > 0).then_some("Some changes could not be loaded.");
-    let caveats = absence.into_iter().chain(gaps).map(str::to_owned);
+    let absence = has_absent_server.then_some(Warning::Away);
+    let gaps = (withheld > 0).then_some(Warning::Withheld);
+    let caveats = absence
+        .into_iter()
+        .chain(gaps)
+        .map(|warning| warning_text(warning).to_owned());
     join([state].into_iter().chain(caveats), " ")
 }

@@ -37,7 +37,12 @@ impl Display for Event {
                 Some(synced) => write!(f, "{}: {synced}", state.phase),
                 None => state.phase.fmt(f),
             },
-            Self::State(state) => write!(f, "{}: {}", state.status.badge.text, state.status.text),
+            Self::State(state) => write!(
+                f,
+                "{}: {}",
+                state.status.badge.text,
+                state.status.for_operator()
+            ),
             Self::SyncStarted { provider, mode, .. } => {
                 let how = match mode {
                     Mode::Equal => "both hold the same",

@@ -100,11 +100,11 @@ impl fmt::Display for SpaceMessage {
         match self {
             // An older node sends no text.
             Self::State(state) if state.text.is_empty() => write!(f, "{}", state.verdict),
-            Self::State(state) if state.text == WAITING_FOR_LIST => {
+            Self::State(state) if state.for_operator() == WAITING_FOR_LIST => {
                 let source = "It comes from the space's owner, or an archive";
-                write!(f, "{}: {} {source}.", state.badge.text, state.text)
+                write!(f, "{}: {} {source}.", state.badge.text, WAITING_FOR_LIST)
             }
-            Self::State(state) => write!(f, "{}: {}", state.badge.text, state.text),
+            Self::State(state) => write!(f, "{}: {}", state.badge.text, state.for_operator()),
             Self::SpaceSynced {
                 version,
                 topics,

@@ -6,11 +6,14 @@ use osier::{
 };
 
 use super::{
-    NAMES_MAX, behind, completion, entries, join, network, next_step,
+    NAMES_MAX, behind, completion, end_user, entries, join, network, next_step,
     provider::{self, find},
     sentence, short_list, status_text, time,
 };
-use crate::{Badge, BadgeKind, DUPLICATE_KEY, Progress, Status, TopicContext};
+use crate::{
+    Badge, BadgeKind, DUPLICATE_KEY, Progress, Status, TopicContext, state_code::StateCode,
+    warning::Warning,
+};
 
 impl Status {
     pub fn new(context: &TopicContext, state: &TopicState) -> Self {
@@ -55,23 +58,31 @@ impl Status {
             away: context.away(),
             badge,
             brief,
-            text: text(context, state, headline, causes),
+            details: details(context, state, headline, causes),
             progress,
             missing: (complete || missing > 0).then_some(missing),
-            pending: context.detail.pending_entries,
-            undelivered: context.undelivered,
-            lost_before: context.lost_before.map(osier::Timestamp::as_millis),
+            ..Self::with_code(context, StateCode::of_topic(context, state))
         }
     }
 
     pub(crate) fn offline(context: &TopicContext) -> Self {
         Self {
+            badge: BadgeKind::Offline.badge("offline"),
+            brief: "not syncing".to_owned(),
+            details: "The node is offline. It syncs once `osier run` starts it.".to_owned(),
+            ..Self::with_code(context, StateCode::NotRunning)
+        }
+    }
+
+    fn with_code(context: &TopicContext, code: StateCode) -> Self {
+        let warnings = Warning::all(context);
+        Self {
+            code: code.as_str().to_owned(),
+            text: end_user::history_text(code, &warnings),
+            warnings: warnings.into_iter().map(Warning::code).collect(),
             pending: context.detail.pending_entries,
             undelivered: context.undelivered,
             lost_before: context.lost_before.map(osier::Timestamp::as_millis),
-            badge: BadgeKind::Offline.badge("offline"),
-            brief: "not syncing".to_owned(),
-            text: "The node is offline. It syncs once `osier run` starts it.".to_owned(),
             ..Self::default()
         }
     }
@@ -87,15 +98,15 @@ struct Wording {
     causes: Vec<String>,
 }
 
-fn text(
+fn details(
     context: &TopicContext,
     state: &TopicState,
     mut headline: String,
     mut causes: Vec<String>,
 ) -> String {
     // No archive can help, so the usual causes and steps would mislead.
-    if let Some(why) = context.no_access {
-        return why.to_owned();
+    if let Some(access) = context.no_access {
+        return super::roster::no_access(access).to_owned();
     }
     if context.detail.is_recovering {
         headline = format!(
@@ -140,6 +151,13 @@ fn text(
              lacks your grant."
         );
         causes.insert(0, cause);
+    }
+    if context.undelivered > 0 {
+        let lost = entries(context.undelivered);
+        causes.insert(
+            0,
+            format!("This node lost write access before an archive had {lost} that it wrote."),
+        );
     }
     causes.extend(completion::withheld(context.detail.withheld_items));
     status_text(headline, causes, next_step::describe(context, state))

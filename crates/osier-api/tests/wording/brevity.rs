@@ -151,12 +151,38 @@ fn states() -> Vec<TopicState> {
     all
 }
 
+const DOCUMENTED: &str = include_str!("../../../../docs/reference/status.md");
+
+fn assert_suits_end_user(text: &str) {
+    let jargon = [
+        "node", "archive", "provider", "entr", "roster", "bucket", "relay", "`",
+    ];
+    assert!(!jargon.iter().any(|word| text.contains(word)), "{text}");
+    assert!(
+        !text.contains(|letter: char| letter.is_ascii_digit()),
+        "{text}"
+    );
+}
+
 #[test]
 fn a_topic_status_is_short_and_keeps_its_next_step() {
     let states = states();
     for context in contexts() {
         for state in &states {
-            let text = Status::new(&context, state).text;
+            let status = Status::new(&context, state);
+            assert_suits_end_user(&status.text);
+            assert!(
+                DOCUMENTED.contains(&format!("| `{}` |", status.code)),
+                "{}",
+                status.code
+            );
+            for warning in &status.warnings {
+                assert!(
+                    DOCUMENTED.contains(&format!("| `{warning}` |")),
+                    "{warning}"
+                );
+            }
+            let text = status.details;
             assert_short(&text);
             if context.detail.next_step.is_some() && !context.detail.has_duplicate {
                 assert!(
@@ -209,6 +235,7 @@ async fn a_timeline_status_is_short_and_does_not_deny_an_announcement() {
         for status in &all {
             let text = TimelineStatus::new(status, None, &relays).text;
             assert_short(&text);
+            assert_suits_end_user(&text);
             assert!(!text.contains("heard from"), "{text}");
         }
     }

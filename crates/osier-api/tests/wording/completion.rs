@@ -37,7 +37,7 @@ fn a_member_sees_up_to_when_its_history_is_proven() {
     }));
     assert!(!status.complete);
     assert_eq!(
-        status.text,
+        status.details,
         "Everything up to 2023-11-15T12:00:00.000Z is here. The owner 01010101 is not connected. \
          Start the owner with `osier run`, or make it reachable."
     );
@@ -49,7 +49,7 @@ fn a_synced_topic_names_the_remedy_for_an_absent_server() {
     let text = |absent| {
         let mut context = with(|detail| detail.away = vec![away(absent, 1_700_000_000_000)]);
         context.sequencer = Some(node(2));
-        Status::new(&context, &state()).text
+        Status::new(&context, &state()).details
     };
     assert!(text(2).ends_with("`osier space replace-server`."));
     assert!(!text(3).contains("replace-server"), "another archive");
@@ -62,7 +62,7 @@ fn archives_that_left_earlier_qualify_the_proof() {
         detail.away = vec![away(1, 1_700_000_000_000)];
         detail.next_step = Some(NextStep::ReachArchives(vec![node(3)]));
     }))
-    .text;
+    .details;
     let start = "Everything up to 2023-11-15T12:00:00.000Z is here, except what the owner took \
                  after 2023-11-14T22:13:20.000Z. ";
     assert!(text.starts_with(start), "{text}");
@@ -77,10 +77,10 @@ fn an_unknown_time_is_not_printed_as_1970() {
     synced.coverage = serde_json::from_value(floor).unwrap();
     let event = osier_api::Synced::new(synced).to_string();
     let status = Status::new(&context(), &state);
-    for text in [&event, &status.text] {
+    for text in [&event, &status.details] {
         assert!(text.contains("02020202"), "{text}");
     }
-    for text in [event, status.text, status.brief] {
+    for text in [event, status.details, status.brief] {
         assert!(!text.contains("1970"), "{text}");
     }
 }
@@ -124,11 +124,11 @@ fn each_step_has_its_action_and_command() {
         let status = failed(&with(|detail| detail.next_step = Some(step)));
         let expected = json!({ "action": action, "nodes": nodes });
         assert_eq!(json!(status)["next_step"], expected);
-        assert!(status.text.contains(command), "{}", status.text);
+        assert!(status.details.contains(command), "{}", status.details);
         let may_declare = matches!(action, "reach_members" | "declare_complete");
-        assert_eq!(status.text.contains(declare), may_declare, "{action}");
+        assert_eq!(status.details.contains(declare), may_declare, "{action}");
     }
-    assert!(!failed(&context()).text.contains('`'));
+    assert!(!failed(&context()).details.contains('`'));
 }
 
 #[test]
@@ -137,15 +137,15 @@ fn only_a_trusted_archive_is_told_how_to_give_up_on_others() {
     let mut context = with(|detail| detail.next_step = Some(NextStep::ReachArchives(absent)));
     let reach = "Start the owner and the archives 02020202, 03030303, 04040404 and 3 \
                  more with `osier run`, or make them reachable";
-    let text = failed(&context).text;
+    let text = failed(&context).details;
     assert!(text.ends_with(&format!("{reach}.")), "{text}");
     context.may_give_up = true;
     let give_up =
         "only if they are gone for good, run `osier topic declare-complete 09090909` here";
-    let text = failed(&context).text;
+    let text = failed(&context).details;
     assert!(text.ends_with(&format!("{reach}; {give_up}.")), "{text}");
     context.sequencer = Some(node(1));
-    let text = failed(&context).text;
+    let text = failed(&context).details;
     assert!(text.contains("`osier space replace-server`"), "{text}");
     assert!(!text.contains("declare-complete"), "{text}");
 }
@@ -162,7 +162,7 @@ fn warnings_are_shown_whether_or_not_the_history_is_complete() {
         ),
     ] {
         for status in [failed(&context), Status::new(&context, &state())] {
-            assert!(status.text.contains(warning), "{}", status.text);
+            assert!(status.details.contains(warning), "{}", status.details);
         }
     }
 }
@@ -173,9 +173,9 @@ fn an_owner_is_told_to_revoke_unless_its_writes_are_held_back() {
         with(|detail| detail.next_step = Some(NextStep::ReachArchives(vec![node(2)])));
     context.revocable = vec![(node(2), context.topic)];
     let revoke = format!("`osier revoke 09090909 {}`", node(2));
-    assert!(failed(&context).text.contains(&revoke));
+    assert!(failed(&context).details.contains(&revoke));
     context.detail.is_recovering = true;
-    assert!(!failed(&context).text.contains("revoke"));
+    assert!(!failed(&context).details.contains("revoke"));
 }
 
 #[test]
@@ -216,6 +216,6 @@ fn a_node_that_asks_for_a_declaration_says_what_it_has_lost() {
         detail.next_step = Some(NextStep::DeclareComplete);
         detail.entries_before_loss = Some(340);
     });
-    let text = failed(&context).text;
+    let text = failed(&context).details;
     assert!(text.contains("this node's data had 340 entries"), "{text}");
 }

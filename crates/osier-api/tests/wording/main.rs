@@ -141,7 +141,7 @@ fn recent_history_is_not_complete() {
         (status.complete, status.badge.kind, status.missing),
         (false, BadgeKind::Floor, None)
     );
-    assert!(status.text.contains("No trusted archive can be reached"));
+    assert!(status.details.contains("No trusted archive can be reached"));
 }
 
 #[test]

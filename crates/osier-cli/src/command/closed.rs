@@ -254,7 +254,7 @@ fn outcome(space: &str, change: &Change, devices: &[Hex], roster: &Roster) -> St
         Action::Move => format!("the server of {space} is now {}", roster.server.short()),
         Action::HandOver => format!("{member} owns {space}; the former owner stays an admin"),
         Action::AcceptLosses if roster.halt.is_some() => {
-            format!("this node stays halted. {}", roster.text)
+            format!("this node stays halted. {}", roster.for_operator())
         }
         Action::AcceptLosses if !roster.suspended.is_empty() => format!(
             "this node goes on without the lost changes of {space}; only the owner's --recovery-link lifts its suspensions"

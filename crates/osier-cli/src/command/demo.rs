@@ -148,7 +148,7 @@ async fn next_synced(
             let status = osier_api::Topic::read(topic, me).await?.status;
             // The sentences depend on timing, so they are not part of the story.
             bar.set_message(status.brief);
-            last_reason = status.text;
+            last_reason = status.details;
             continue;
         };
         let Some(event) = next else { break };

@@ -299,7 +299,7 @@ fn show(out: Output, space: &Space) -> Result {
         or_dash(state.version),
         state.control
     )];
-    lines.push(one_line(&state.text));
+    lines.push(one_line(state.for_operator()));
     lines.push(format!(
         "This node's role is {}.",
         space.role.joined_as(space.light)

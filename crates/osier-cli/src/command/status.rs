@@ -247,7 +247,7 @@ fn caveats(topic: &Topic) -> impl Iterator<Item = (&'static str, String)> {
     let forks = forks.map(|forks| format!("{forks}; an author has used a number twice, as after losing its data, and both entries are kept"));
     // A history can be complete as of a bucket's last upload, and still wait for a step.
     let has_step = topic.why.is_none() && topic.status.completion.next_step.is_some();
-    let next = has_step.then(|| one_line(&topic.status.text));
+    let next = has_step.then(|| one_line(topic.status.for_operator()));
     // A status always mentions a recovery, but has no room for every other detail.
     let told = topic.why.as_deref().or(next.as_deref()).unwrap_or_default();
     let problems = topic

@@ -2,6 +2,7 @@
 
 from abc import ABC, abstractmethod
 from collections.abc import Mapping
+from .status import TEXTS
 from typing import Any, Generic, TypeVar
 
 S = TypeVar("S")
@@ -84,11 +85,6 @@ class LiveState(ABC, Generic[S]):
             self._disconnect(unconnected("ended", f"the {self.name} is closed"))
 
 
-_TEXTS = {
-    "loading": "Loading.",
-    "disconnected": "Reconnecting. This may be out of date.",
-    "ended": "Not updated any more.",
-}
 
 
 def unconnected(code: str, reason: str) -> dict[str, Any]:
@@ -100,6 +96,6 @@ def unconnected(code: str, reason: str) -> dict[str, Any]:
         "loading": code == "loading",
         "reason": sentence,
         "reason_code": None,
-        "text": _TEXTS[code],
+        "text": TEXTS[code],
         "details": sentence,
     }

@@ -1,11 +1,12 @@
 """The state of a replay. It does no I/O and takes no locks."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from .error import OsierError
 from .messages import ReplayMessage, parse_replay_message
+from .status import TEXTS, details_of
 from .steps import path
 from .streams import Stream
 
@@ -16,8 +17,13 @@ _LOSS_TEXT = "All that is left is here. Messages may have been lost with a serve
 # It does not say "whole", because no event tells of a loss that is declared later.
 _COMPLETE_TEXT = "The history is up to date."
 
-# After these events, the history is not known to be complete.
-_SETBACKS = ("disconnected", "behind", "diverged", "history_sync_failed")
+# The state after each event that leaves the history not known to be complete.
+_SETBACKS = {
+    "disconnected": "disconnected",
+    "behind": "loading",
+    "diverged": "diverged",
+    "history_sync_failed": "unconfirmed",
+}
 
 # These events say what a replay is waiting for.
 _STEPS = ("sync_started", "progress", "history_sync_degraded", "history_truncated")
@@ -28,9 +34,27 @@ class ReplayStatus:
     complete: bool
     """The callback has had the whole history, and the node is up to date right now."""
     text: str
-    """One line to show. Unless `complete`, it says what the replay waits for, or why it ended."""
+    """One line for the app's users."""
     error: Exception | None = None
     """Why the replay has ended, or None while it runs."""
+    code: str = "loading"
+    """The state, such as "complete", "loading" or "unreachable"."""
+    details: str = ""
+    """For an operator: what the replay waits for, or why it has ended."""
+
+
+def _incomplete(code: str, details: str) -> ReplayStatus:
+    return ReplayStatus(False, TEXTS[code], code=code, details=details)
+
+
+def _opening(topic: Mapping[str, Any]) -> ReplayStatus:
+    """A topic's state comes before the entries that it counts."""
+    if topic["complete"]:
+        return _incomplete("loading", _READING_TEXT)
+    waiting = _incomplete("loading", details_of(topic))
+    code = topic.get("code", "loading")
+    # Recent messages are all that the topic had, and the replay is about to get the rest.
+    return waiting if code == "recent" else replace(waiting, code=code, text=topic["text"])
 
 
 class ReplayState(Stream):
@@ -41,7 +65,7 @@ class ReplayState(Stream):
         self._topic = topic
         self._has_delivered = False
         self._complete_text = _COMPLETE_TEXT
-        self.status = ReplayStatus(False, _OPENING_TEXT)
+        self.status = _incomplete("loading", _OPENING_TEXT)
         self.was_complete = False
 
     def apply(self, event: Mapping[str, Any]) -> ReplayMessage | None:
@@ -55,24 +79,25 @@ class ReplayState(Stream):
             self._has_delivered |= message is not None
             return message
         if kind == "state":
-            # A state comes before the entries that it counts.
             status = event["status"]
-            self._show(False, _READING_TEXT if status["complete"] else status["text"])
+            self._show(_opening(status))
             self._complete_text = _LOSS_TEXT if "lost_before" in status else _COMPLETE_TEXT
         elif kind == "history_synced":
             is_complete = event["coverage"] == "complete" and not event.get("as_of")
-            self._show(is_complete, self._complete_text if is_complete else event["text"])
+            text = self._complete_text
+            whole = ReplayStatus(True, text, code="complete", details=text)
+            self._show(whole if is_complete else _incomplete("unconfirmed", event["text"]))
         elif kind in ("gap", "withdrawn") and self._has_delivered:
             hint = "discard what the replay has built, and call replay again"
             raise OsierError(event["text"], hint, code="start_over")
         elif kind in _SETBACKS or (kind in _STEPS and not self.status.complete):
-            self._show(False, event["text"])
+            self._show(_incomplete(_SETBACKS.get(kind, "loading"), event["text"]))
         return None
 
     def end(self, error: Exception) -> None:
         """Only the first reason counts."""
         if self.status.error is None:
-            self.status = ReplayStatus(False, f"Not updated any more: {error}", error)
+            self.status = replace(_incomplete("ended", str(error)), error=error)
 
     def is_settled(self) -> bool:
         """Whether the history has been complete. Raises an error if it cannot be any more."""
@@ -80,7 +105,7 @@ class ReplayState(Stream):
             raise self.status.error
         return self.was_complete
 
-    def _show(self, complete: bool, text: str) -> None:
+    def _show(self, status: ReplayStatus) -> None:
         if self.status.error is None:
-            self.status = ReplayStatus(complete, text)
-            self.was_complete |= complete
+            self.status = status
+            self.was_complete |= status.complete

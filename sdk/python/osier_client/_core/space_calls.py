@@ -9,6 +9,7 @@ from .error import OsierError
 from .events import Space
 from .messages import Unread, parse_fields
 from .queue import Write
+from .status import details_of
 from .steps import Pause, Request, Steps, path
 from .text import well_formed, without_line_end
 from .write import Change, send
@@ -169,10 +170,10 @@ def _wait_until_joined(topic: Label) -> Steps[None]:
 def _no_list(space: Label) -> Steps[OsierError]:
     # The list is stored in a topic with the space's id, whose status names the missing providers.
     control = yield from calls.topic_status(space.id)
-    reason = control["text"]
+    reason = details_of(control)
     if control["complete"]:
         state = yield from status(space.id)
-        reason = state["text"]
+        reason = details_of(state)
     error = f"cannot get the list of topics of the space {space.name!r}: {reason.rstrip('.')}"
     return OsierError(error, "the node stays in the space and keeps trying", code="no_list")
 

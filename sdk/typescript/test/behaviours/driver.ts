@@ -83,8 +83,8 @@ class Recorder {
   }
 
   status(): object {
-    const { complete, text } = this.#replay.status;
-    return { complete, text };
+    const { complete, code, text, details } = this.#replay.status;
+    return { complete, code, text, details };
   }
 
   close(): void {

@@ -54,7 +54,13 @@ export const READING: Cases = {
     await owner.close();
     const topic = await (await client(t, subject)).joinTopic(ticket, { role: "light" });
     const replay = await subject.driver.record(ref(topic));
-    await until("it names the archive", async () => (await replay.status()).text.includes(archive));
+    await until("it names the archive", async () => {
+      return (await replay.status()).details.includes(archive);
+    });
+    await until("it has failed", async () => (await topic.status()).code === "unreachable");
+    for (const { text } of [await replay.status(), await topic.status()]) {
+      assert.doesNotMatch(text, /\d|node|archive|provider/);
+    }
     const { messages, status } = await topic.messages({ local: true });
     assert.deepEqual([messages, status.proven], [[], false]);
     await replay.close();

@@ -27,7 +27,7 @@ pub(super) fn run(context: &Context, space: &str, follow: bool) -> Result {
 fn render(out: Output, space: &str, roster: &Roster) -> String {
     let summary = format!(
         "{}\nThe server is {}. The archives, which can read every topic: {}.",
-        one_line(&roster.text),
+        one_line(roster.for_operator()),
         roster.server.short(),
         short_ids(&roster.archives)
     );

@@ -21,7 +21,10 @@ pub(in crate::command) fn notices(node: &Client, control: &Topic) -> Vec<String>
     };
     let mut notices = Vec::new();
     if roster.halt.is_some() {
-        notices.push(format!("{name}: halted: {}", one_line(&roster.text)));
+        notices.push(format!(
+            "{name}: halted: {}",
+            one_line(roster.for_operator())
+        ));
     }
     if roster.halt == Some(RosterHalt::LostRemoval) {
         let id = control.id.short();
@@ -38,7 +41,10 @@ pub(in crate::command) fn notices(node: &Client, control: &Topic) -> Vec<String>
     let is_untold = roster.halt.is_none() && control.why.is_none();
     let mut away = control.status.away.iter();
     if is_untold && away.any(|away| away.node == roster.server) {
-        notices.push(format!("{name}: {}", one_line(&control.status.text)));
+        notices.push(format!(
+            "{name}: {}",
+            one_line(control.status.for_operator())
+        ));
     }
     notices
 }
@@ -48,7 +54,7 @@ pub(in crate::command) fn exclusion(node: &Client, space: &Space) -> Option<Stri
     let roster: Roster = node
         .get(&(space::path(space.id.as_str()) + "/roster"))
         .ok()?;
-    (roster.membership == Membership::Removed).then(|| one_line(&roster.text))
+    (roster.membership == Membership::Removed).then(|| one_line(roster.for_operator()))
 }
 
 /// What a lost server has left behind. Only those who can act are told how.

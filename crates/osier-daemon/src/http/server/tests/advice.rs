@@ -45,7 +45,7 @@ async fn joining_through_a_replay_node_leads_to_the_archive() {
     let step = "Start the owner with `osier run`, or make it reachable.";
     assert!(failure.text.ends_with(step), "{}", failure.text);
     let status = || joiner.json(&format!("/v1/topics/{id}"))["status"].take();
-    assert!(status()["text"].as_str().unwrap().ends_with(step));
+    assert!(status()["details"].as_str().unwrap().ends_with(step));
 
     topic
         .trust(replay.id(), Rank::DEFAULT, Role::Replay)
