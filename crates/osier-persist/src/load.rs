@@ -134,6 +134,7 @@ fn light_setup(
             Ok(Some(LightSetup {
                 demand,
                 is_cache: store.is_cache(topic)?,
+                can_read_buckets: true,
             }))
         }
         _ => store.end_cache(topic, me).map(|()| None),

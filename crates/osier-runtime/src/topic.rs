@@ -167,12 +167,13 @@ fn load(
 ) -> Result<TopicSetup, NodeError> {
     let ticket = topic_ticket(record)?;
     let own_bucket = buckets.and_then(|buckets| buckets.destination(ticket.topic(), record.role));
-    let setup =
+    let mut setup =
         osier_persist::load(store, me, record, ticket, topic_rule(record)?).map_err(not_loaded)?;
-    Ok(TopicSetup {
-        own_bucket,
-        ..setup
-    })
+    setup.own_bucket = own_bucket;
+    if let Some(light) = &mut setup.light {
+        light.can_read_buckets = buckets.is_some() && !cfg!(target_family = "wasm");
+    }
+    Ok(setup)
 }
 
 /// `None` if the store has no record of this closed space.

@@ -314,6 +314,7 @@ impl Engine {
             | Input::BucketAhead { topic, .. }
             | Input::Inspected { topic, .. }
             | Input::Reviewed { topic, .. }
+            | Input::Outranked { topic, .. }
             | Input::DismissLoss { topic, .. }
             | Input::SetRule { topic, .. }
             | Input::Demand { topic, .. }

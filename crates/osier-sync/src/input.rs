@@ -18,6 +18,7 @@ use osier_status::CommandError;
 use crate::{
     call::Overwrite,
     inspection::Inspected,
+    outranked::Outranked,
     review::Reviewed,
     space::RosterCommand,
     timeline::{TimelineId, Wanted},
@@ -189,6 +190,11 @@ pub enum Input {
     BucketAhead { topic: TopicId, url: String },
     /// The answer to [`crate::Output::Inspect`].
     Inspected { topic: TopicId, found: Inspected },
+    /// The answer to an [`crate::Output::Inspect`] of the own chain.
+    Outranked {
+        topic: TopicId,
+        values: Vec<Outranked>,
+    },
     /// The node was not running for a while ([`crate::has_slept`]). Must precede all other input.
     Slept {
         /// Fresh from the system. The machine may have been restored with its memory.
@@ -243,6 +249,8 @@ pub struct LightSetup {
     pub demand: Demand,
     /// Whether the store has been turned into a cache already.
     pub is_cache: bool,
+    /// False in a build without object storage, as in a browser.
+    pub can_read_buckets: bool,
 }
 
 #[derive(Debug)]

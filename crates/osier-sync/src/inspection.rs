@@ -1,9 +1,9 @@
-//! Reads the store for the engine, which cannot: the tips of checkpoints (`CMP-207`), and the chains that a
-//! sequencer or an owner cuts.
+//! Reads the store for the engine, which cannot: the tips of checkpoints (`CMP-207`), the chains that a
+//! sequencer or an owner cuts, and the own chain after a rollback.
 
 use std::collections::BTreeSet;
 
-use osier_core::{EntryHash, NodeId, SetSum, TopicId, Writing};
+use osier_core::{EntryHash, NodeId, Seq, SetSum, TopicId, Writing};
 use osier_policy::TipsToCheck;
 use osier_session::{Lsn, Source, View, ViewError, stored_entry};
 
@@ -12,6 +12,7 @@ use crate::{
     input::Input,
     limit::{HOLES_INSPECTED_MAX, WALK_ENTRIES_MAX},
     log::read_log,
+    outranked,
     review::Reviewed,
     space::CAN_SEQUENCE,
 };
@@ -23,6 +24,11 @@ pub struct Inspection(pub(crate) Question);
 #[derive(Debug, Clone)]
 pub(crate) enum Question {
     Tips(TipsQuestion),
+    Outranked {
+        topic: TopicId,
+        me: NodeId,
+        from: Seq,
+    },
     Records {
         topic: TopicId,
         owner: NodeId,
@@ -66,6 +72,13 @@ impl Inspection {
                     topic,
                     found: found.unwrap_or_default(),
                 }
+            }
+            Question::Outranked { topic, me, from } => {
+                let found = source
+                    .view(topic)
+                    .and_then(|view| outranked::find(&*view, me, from));
+                let values = found.unwrap_or_default();
+                Input::Outranked { topic, values }
             }
             Question::Records {
                 topic,

@@ -44,6 +44,7 @@ mod inspection;
 pub mod limit;
 mod log;
 mod output;
+mod outranked;
 mod own_chain;
 mod pace;
 mod proof;
@@ -81,6 +82,7 @@ pub use osier_policy::{Rank, Rule, RuleTextInvalid};
 pub use output::{
     AdmitSession, Commit, ControlRecord, OpenSession, Output, Pruning, ReadBucket, Reply, Request,
 };
+pub use outranked::Outranked;
 pub use review::Reviewed;
 pub use session_driver::{Capacity, SessionAction, SessionCommand, SessionDriver, SessionInput};
 pub use sleep::has_slept;

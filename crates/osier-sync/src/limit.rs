@@ -25,6 +25,10 @@ pub const OVERLOADED_RETRY_MS: u64 = 2_000;
 /// Queued publish commands per topic. Further ones are refused as overloaded.
 pub const PUBLISHES_WAITING_MAX: usize = 1024;
 
+/// Own entries among which values are searched that a rollback has outranked. It exceeds what a light node may have
+/// pending. Later ones keep their sequence numbers.
+pub const OUTRANKED_SEARCHED_MAX: usize = 4_096;
+
 /// Local entries per commit: at most about a second of signing.
 pub const PUBLISH_COMMIT_ENTRIES_MAX: usize = 8192;
 

@@ -25,7 +25,14 @@ pub(crate) struct Write {
     pub(crate) kind: Kind,
     pub(crate) entries: Vec<Vec<Bytes>>,
     pub(crate) key: Option<WriteKey>,
-    pub(crate) not_before: Option<Timestamp>,
+    pub(crate) date: WriteDate,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum WriteDate {
+    Now,
+    NotBefore(Timestamp),
+    Exactly(Timestamp),
 }
 
 /// Commands that await a reply, with the hashes of their entries.
@@ -189,7 +196,11 @@ impl OwnChain {
             && let Some(write) = self.waiting.pop_front()
         {
             let (key, kind) = (write.key, write.kind);
-            let mut time = date(write.kind).max(write.not_before.unwrap_or_default());
+            let mut time = match write.date {
+                WriteDate::Now => date(kind),
+                WriteDate::NotBefore(earliest) => date(kind).max(earliest),
+                WriteDate::Exactly(time) => time,
+            };
             if write.kind == Kind::CONTROL {
                 time = time.max(self.latest_record);
             }
@@ -318,7 +329,7 @@ mod tests {
         let entries = vec![vec![Bytes::from_static(b"x")]];
         Write {
             key: None,
-            not_before: None,
+            date: WriteDate::Now,
             command: CommandId(n),
             kind: Kind::APPLICATION,
             entries,

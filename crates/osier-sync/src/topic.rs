@@ -27,6 +27,7 @@ mod offers;
 mod origins;
 mod peers;
 mod reviews;
+mod rewrites;
 mod server;
 mod sessions;
 mod status;
@@ -55,7 +56,7 @@ use crate::{
     },
     limit::{LIGHT_DEPS_MAX, ROSTER_RETRY_MS},
     output::{ControlRecord, Introduction, Output, Request},
-    own_chain::{Write, Writes},
+    own_chain::{Write, WriteDate, Writes},
     routes::{Route, Routes, Side},
     schedule::TopicTimer,
     space::CAN_SEQUENCE,
@@ -71,6 +72,7 @@ use crate::{
         links::redial,
         offers::Offers,
         reviews::Reviews,
+        rewrites::Rewrites,
         server::{Inbound, respond},
         sessions::{result::SessionResult, split},
         status::next_step,
@@ -89,6 +91,7 @@ pub(crate) struct Topic {
     offers: Offers,
     collector: Collector,
     reviews: Reviews,
+    rewrites: Rewrites,
     timelines: Timelines,
 }
 
@@ -115,6 +118,7 @@ impl Topic {
         let offers = Offers::new(setup.notes.has_set_aside, setup.has_unjudged);
         let history = History::new(&base, setup, run, is_evictable, now);
         Self {
+            rewrites: Rewrites::new(&base, &history),
             completion: Completion::new(&base, history, now.at),
             base,
             subscribers: Box::default(),
@@ -149,7 +153,7 @@ impl Topic {
         self.collector.assert_invariants(cx);
         self.reviews.assert_invariants(&self.base);
         self.timelines.assert_invariants(&self.base, cx);
-        if evaluation::may_run(&self.base, cx) {
+        if evaluation::may_run(&self.base, &self.completion, cx) {
             following::assert_invariants(&self.base);
             if !self.base.facts_changed.is_set() {
                 links::assert_invariants(&self.base, cx);
@@ -220,6 +224,7 @@ impl Topic {
             Input::Reviewed { id, revision, .. } => {
                 self.reviews.on_reviewed(base, completion, id, revision, cx);
             }
+            Input::Outranked { values, .. } => rewrites::write_again(base, completion, values, cx),
             Input::DismissLoss { command, .. } => {
                 completion.history.dismiss_loss(base, command, cx);
             }
@@ -283,7 +288,7 @@ impl Topic {
                     kind,
                     entries,
                     key,
-                    not_before: None,
+                    date: WriteDate::Now,
                 },
                 cx,
             ),
@@ -716,7 +721,7 @@ impl Topic {
 
         // 2. The verdict may end a recovery or fail it, which decides the writes that wait.
         let has_news = base.facts_changed.take();
-        if has_news && evaluation::may_run(base, cx) {
+        if has_news && evaluation::may_run(base, completion, cx) {
             evaluation::run(base, completion, cx);
             writer::advance_writes(base, completion, cx);
         }
@@ -734,7 +739,8 @@ impl Topic {
         self.timelines.evaluate(base, completion, cx);
         light::tend(base, completion, cx);
 
-        // 5. What is set aside is offered and reviewed. Both ask whether the history is complete.
+        // 5. What is set aside is offered and reviewed, and the own chain is searched. All ask how far the history is synced.
+        self.rewrites.search_if_due(base, completion, cx);
         self.offers.make(base, &completion.history, cx);
         if CAN_SEQUENCE {
             self.collector.watch_office(base, &completion.history);

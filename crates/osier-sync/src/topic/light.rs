@@ -9,7 +9,7 @@ pub(super) mod delivery;
 mod fallback;
 pub(super) mod refresh;
 
-use osier_policy::{Outcome, fallback};
+use osier_policy::{Outcome, no_provider_at};
 use osier_session::{CacheEdit, Demand, Notice, RefuseReason};
 use osier_status::BehindCause;
 
@@ -18,7 +18,7 @@ use crate::{
     input::CommandId,
     output::{Output, Reply},
     topic::{
-        base::Base, commits::Origin, completion::Completion, history::History,
+        base::Base, commits::Origin, completion::Completion, history::History, mode::Light,
         peers::evidence::Invalidation, sessions, sessions::result::SessionResult,
     },
 };
@@ -35,7 +35,7 @@ pub(super) fn tend(base: &mut Base, completion: &mut Completion, cx: &mut Contex
     if base.is_stopping() {
         return;
     }
-    if needs_replica(base, cx) {
+    if needs_replica(base, completion, cx) {
         return end_cache(base, &mut completion.history, cx);
     }
     update_interests(base, cx);
@@ -46,7 +46,7 @@ pub(super) fn tend(base: &mut Base, completion: &mut Completion, cx: &mut Contex
 }
 
 /// Whether others count on this node, or no archive can serve a cache (`LGT-2`).
-fn needs_replica(base: &Base, cx: &Context<'_>) -> bool {
+fn needs_replica(base: &Base, completion: &Completion, cx: &Context<'_>) -> bool {
     // A closed space always has an archive, also while it does not admit this node.
     let has_archive = base.authority.is_closed()
         || base
@@ -65,7 +65,19 @@ fn needs_replica(base: &Base, cx: &Context<'_>) -> bool {
         } => base.authority.is_archive(*node),
         _ => false,
     });
-    is_refused || !has_archive || base.authority.trusts(cx.me) || !cx.budget.has(cx.topic)
+    is_refused
+        || !has_archive
+        || base.authority.trusts(cx.me)
+        || !cx.budget.has(cx.topic)
+        || has_only_buckets(base, completion, cx)
+}
+
+/// Whether a newcomer has waited in vain for a provider, and could read the history from a bucket.
+fn has_only_buckets(base: &Base, completion: &Completion, cx: &Context<'_>) -> bool {
+    base.mode.light().is_some_and(Light::may_turn_to_buckets)
+        && no_provider_at(completion.waiting_since()) <= cx.now
+        && base.ticket().buckets().next().is_some()
+        && !base.peers.iter().any(|(_, peer)| peer.is_connected())
 }
 
 fn end_cache(base: &mut Base, history: &mut History, cx: &mut Context<'_>) {
@@ -79,12 +91,12 @@ fn end_cache(base: &mut Base, history: &mut History, cx: &mut Context<'_>) {
 
 /// Whether a verdict must wait, because the refusals that it would report are about to lose
 /// their meaning.
-pub(super) fn is_becoming_replica(base: &Base, cx: &Context<'_>) -> bool {
+pub(super) fn is_becoming_replica(base: &Base, completion: &Completion, cx: &Context<'_>) -> bool {
     base.mode
         .light()
         .is_some_and(|light| match light.ending_since() {
             Some(_) => base.commits.is_editing_cache(),
-            None => needs_replica(base, cx),
+            None => needs_replica(base, completion, cx),
         })
 }
 
@@ -184,6 +196,7 @@ mod tests {
             fixture.setup.light = Some(LightSetup {
                 demand: Demand::Screens,
                 is_cache: true,
+                can_read_buckets: true,
             });
             let (mut base, mut completion) = fixture.parts();
             let cx = &mut fixture.cx();
@@ -192,7 +205,7 @@ mod tests {
             }
             for _ in 0..2 {
                 tend(&mut base, &mut completion, cx);
-                assert_eq!(is_becoming_replica(&base, cx), !has_share);
+                assert_eq!(is_becoming_replica(&base, &completion, cx), !has_share);
             }
             let mut outputs = fixture.take_outputs();
             outputs.retain(|output| matches!(output, Output::Commit(_)));

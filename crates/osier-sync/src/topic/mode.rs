@@ -31,6 +31,7 @@ pub(crate) struct Light {
     readers: Vec<CommandId>,
     /// When the topic last began to turn into a replica.
     ending_since: Option<Instant>,
+    can_read_buckets: bool,
 }
 
 #[derive(Debug)]
@@ -51,6 +52,7 @@ impl Light {
             swarm: Swarm::new(&setup.heads),
             readers: Vec::new(),
             ending_since: None,
+            can_read_buckets: light.can_read_buckets,
         }))
     }
 
@@ -61,6 +63,11 @@ impl Light {
     /// Whether the store takes entries on an archive's word.
     pub(super) const fn is_stored(&self) -> bool {
         self.cache.is_stored
+    }
+
+    /// One that has been refreshed has its last screen, which is worth more than a download of everything.
+    pub(super) const fn may_turn_to_buckets(&self) -> bool {
+        self.can_read_buckets && !self.is_stored()
     }
 
     /// Answers a command once the older entries are here, or cannot be had now.

@@ -10,7 +10,7 @@ use crate::{
     input::CommandId,
     inspection::{Inspection, Question},
     output::Output,
-    own_chain::Write,
+    own_chain::{Write, WriteDate},
     review::{ReviewTimer, Reviewed},
     schedule::TopicTimer,
     space::CAN_SEQUENCE,
@@ -117,7 +117,7 @@ impl Reviews {
                     kind,
                     entries,
                     key: None,
-                    not_before: None,
+                    date: WriteDate::Now,
                 },
                 cx,
             );

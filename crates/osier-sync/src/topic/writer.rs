@@ -13,7 +13,7 @@ use crate::{
     input::CommandId,
     limit,
     output::Reply,
-    own_chain::Write,
+    own_chain::{Write, WriteDate},
     schedule::TopicTimer,
     topic::{
         authority::roster::RosterAuthority,
@@ -125,7 +125,7 @@ pub(super) fn set_value(
         kind: Kind::VALUE,
         entries: vec![items],
         key: None,
-        not_before: Some(date),
+        date: WriteDate::NotBefore(date),
     };
     publish(base, completion, write, cx);
 }
@@ -270,7 +270,7 @@ mod tests {
                 kind: Kind::APPLICATION,
                 entries: vec![vec!["hello".into()]],
                 key: None,
-                not_before: None,
+                date: WriteDate::Now,
             };
             publish(&mut base, &mut completion, write, &mut fixture.cx());
             match &fixture.take_outputs()[..] {
@@ -293,7 +293,7 @@ mod tests {
             kind: Kind::APPLICATION,
             entries: vec![vec!["hello".into()]],
             key: None,
-            not_before: None,
+            date: WriteDate::Now,
         };
         publish(&mut base, &mut completion, write, &mut fixture.cx());
         assert!(!completion.history.archived(&base).contains(Seq::FIRST));

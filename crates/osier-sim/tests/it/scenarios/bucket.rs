@@ -64,6 +64,30 @@ fn has_failed_with(world: &World, text: &str) -> bool {
     })
 }
 
+/// `LGT-2`.
+#[test]
+fn a_light_newcomer_reads_the_bucket_if_no_archive_answers() {
+    let specs = vec![NodeSpec::archive(), NodeSpec::light(5), NodeSpec::light(5)];
+    let mut world = tuned(specs, |knobs| knobs.buckets = 1);
+    world.start(OWNER);
+    world.start(HOME);
+    for _ in 0..20 {
+        upload_more(&mut world, 1);
+    }
+    world.stop(OWNER);
+    world.stop(HOME);
+    world.start(JOINER);
+    world.run_for(30 * SEC);
+    assert!(verdict(&world, JOINER).as_of.is_some());
+    assert_eq!(world.offline_window(JOINER, 0, 5).messages.len(), 5);
+
+    // A member that has a screen to show stays light.
+    world.stop(JOINER);
+    world.start(HOME);
+    world.run_for(30 * SEC);
+    assert_eq!(phase(&world, HOME), Some(TopicPhase::Failed));
+}
+
 /// `POL-222`.
 #[test]
 fn a_download_that_outlasts_the_provider_wait_completes_without_failing() {

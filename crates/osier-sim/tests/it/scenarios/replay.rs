@@ -33,6 +33,25 @@ fn received(world: &World) -> u64 {
     senders.map(|from| world.entries_sent(from, REPLAY)).sum()
 }
 
+/// `TML-17`: the last batch of an import is smaller than the node's size, and the one before it far larger.
+#[test]
+fn after_an_import_a_replay_node_keeps_about_its_size() {
+    let mut world = world(vec![NodeSpec::archive(), NodeSpec::replay(1_000)]);
+    world.start(0);
+    for batch in [1_772, 1_772, 347] {
+        world.publish(0, 0, batch);
+        world.run_for(SEC);
+    }
+    world.start(REPLAY);
+    world.run_for(30 * SEC);
+    no_violation(&world);
+    let (kept, received) = (entries(&world, REPLAY), received(&world));
+    assert!(
+        (1_000..1_200).contains(&kept) && received < 1_300,
+        "{kept} of {received}"
+    );
+}
+
 /// Expects the replay node to reach the archive's state, and to stay there. Returns what it received
 /// meanwhile.
 fn catch_up(world: &mut World) -> u64 {

@@ -92,6 +92,44 @@ fn a_crowd_of_reactions_hides_neither_an_edit_nor_the_readers_own() {
     assert!(texts(&shown.values).contains(&"mine"));
 }
 
+/// `VAL-18`.
+#[test]
+fn a_value_that_is_set_offline_after_a_rollback_counts() {
+    for member in [NodeSpec::light(100), NodeSpec::peer()] {
+        for talk in [0, 300] {
+            let mut world = with_values(vec![NodeSpec::archive(), member.clone()], None);
+            start_all(&mut world);
+            write(&mut world, LIGHT, 1);
+            world.run_for(10 * SEC);
+            world.act(&osier_sim::Action::BackUp { node: LIGHT });
+            write(&mut world, LIGHT, 3);
+            world.set_value((LIGHT, 0), None, "name", Some("old"));
+            world.run_for(SEC);
+            write(&mut world, ARCHIVE, talk);
+            world.run_for(10 * SEC);
+            world.stop(LIGHT);
+            world.stop(ARCHIVE);
+            world.roll_back(LIGHT);
+            world.start(LIGHT);
+            world.set_value((LIGHT, 0), None, "name", Some("new"));
+            world.run_for(SEC);
+            world.stop(LIGHT);
+            start_all(&mut world);
+            let views = [ARCHIVE, LIGHT].map(|node| world.open_values(node, 0, 10));
+            world.run_for(60 * SEC);
+            no_violation(&world);
+            for view in views {
+                let shown = world.screen(view);
+                assert_eq!(
+                    (shown.unproven, texts(&shown.values)),
+                    (None, vec!["new"]),
+                    "{talk}"
+                );
+            }
+        }
+    }
+}
+
 /// `VAL-7`: the flood has more bytes than a page, also after its retraction by the declared sizes.
 #[test]
 fn one_members_values_hide_nobody_elses_even_once_they_are_retracted() {

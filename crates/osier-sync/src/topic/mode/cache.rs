@@ -315,6 +315,7 @@ mod tests {
         let setup = LightSetup {
             demand: Demand::New,
             is_cache: true,
+            can_read_buckets: true,
         };
         Cache::new(setup, 32, AccessList::default())
     }
