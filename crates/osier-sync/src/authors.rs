@@ -1,8 +1,8 @@
 //! Whose a topic's entries are, and who may retract them (`RET-2`, `CLO-9`).
 
-use std::{fmt, sync::Arc};
+use std::{collections::BTreeSet, fmt, sync::Arc};
 
-use osier_core::{Entry, MemberId, NodeId, Timestamp, TopicId};
+use osier_core::{Entry, EntryHash, MemberId, NodeId, Timestamp, TopicId};
 use osier_roster::Log;
 use osier_session::Members;
 
@@ -26,6 +26,14 @@ impl Authors {
         match self {
             Self::Nodes(_) => None,
             Self::Members(log) => log.roster().topics().get(&topic)?.loss.before(),
+        }
+    }
+
+    /// What admins have retracted. No entry of the log says so.
+    pub(crate) fn retracted_by_admins(&self, topic: TopicId) -> Option<&BTreeSet<EntryHash>> {
+        match self {
+            Self::Nodes(_) => None,
+            Self::Members(log) => Some(&log.roster().topics().get(&topic)?.retracted),
         }
     }
 

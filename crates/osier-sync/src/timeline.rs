@@ -9,6 +9,7 @@
 
 mod compose;
 pub(crate) mod message;
+mod reactions;
 mod replies;
 mod stored;
 mod value;

@@ -141,7 +141,7 @@ impl Message {
         self.entry.signer()
     }
 
-    /// The hash of the message that it replies to. A retraction erases that too.
+    /// The hash of the message that it replies to, unless it has lost its content.
     pub fn reply_to(&self) -> Option<EntryHash> {
         self.entry.reply_to()
     }

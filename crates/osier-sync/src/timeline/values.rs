@@ -5,13 +5,13 @@ use std::{borrow::Cow, cmp::Reverse, collections::BTreeMap, sync::Arc};
 use osier_core::{Entry, Label, NodeId, Retraction, Seq, SubjectId, Thread};
 use osier_policy::Archived;
 use osier_session::{
-    Labelled, Lookup, Lsn, Mark, Members, Reactions, Subjects, ValueSet, View, ViewError,
-    count_reactions, saved_values,
+    Labelled, Lookup, Lsn, Mark, Members, Subjects, ValueSet, View, ViewError, saved_values,
 };
 
 use super::{
     RevokedWriters,
     message::{Message, Removal},
+    reactions,
     replies::StoredReplies,
     stored::NEW_ENTRIES_MAX,
     value::{Reaction, Replaced, Value, Values},
@@ -216,7 +216,7 @@ fn combine(
     let partial = answers.iter().filter(|set| set.omitted > 0);
     let count_max = partial.clone().map(|set| set.count()).max().unwrap_or(0);
     let omitted = count_max.saturating_sub(all.count());
-    let omitted_reactions = omitted_reactions(partial.clone().copied(), &all, sources);
+    let omitted_reactions = reactions::omitted(partial.clone().copied(), &all, sources);
     let older = partial.filter_map(|set| set.older).max();
     for value in stored.slots.values() {
         let mark = Mark::of(value.entry());
@@ -253,60 +253,8 @@ fn combine(
     let has_reactions = chosen.message_author.is_some() && sources.fetched.iter().all(is_counted);
     Ok(Composed {
         values: show(&chosen, sources),
-        reactions: has_reactions.then(|| show_reactions(&by_mark, omitted_reactions, sources)),
+        reactions: has_reactions.then(|| reactions::show(&by_mark, omitted_reactions, sources)),
     })
-}
-
-/// The reactions that some answer has counted, and that none of them lists.
-fn omitted_reactions<'a>(
-    partial: impl Iterator<Item = &'a ValueSet>,
-    listed: &ValueSet,
-    sources: &Sources<'_>,
-) -> Reactions {
-    let mut omitted = Reactions::new();
-    for (name, count) in partial.flat_map(|set| set.reactions(sources.authors)) {
-        let greatest = omitted.entry(name).or_default();
-        *greatest = count.max(*greatest);
-    }
-    if !omitted.is_empty() {
-        for (name, count) in listed.reactions(sources.authors) {
-            omitted
-                .entry(name)
-                .and_modify(|all| *all = all.saturating_sub(count));
-        }
-    }
-    omitted
-}
-
-fn show_reactions(
-    listed: &BTreeMap<Mark, Labelled>,
-    mut counts: Reactions,
-    sources: &Sources<'_>,
-) -> Vec<Reaction> {
-    let authors = sources.authors;
-    let shown = listed
-        .values()
-        .filter(|value| !authors.disputes(value.entry()));
-    let is_own = |value: &&Labelled| authors.are_one_member(value.entry().signer(), sources.own.me);
-    let own = count_reactions(shown.clone().filter(is_own), authors);
-    for (name, listed) in count_reactions(shown, authors) {
-        let count = counts.entry(name).or_default();
-        *count = count.saturating_add(listed);
-    }
-    let mut reactions: Vec<Reaction> = Vec::new();
-    for (name, count) in counts.into_iter().filter(|(_, count)| *count > 0) {
-        let is_own = own.contains_key(&name);
-        let place = reactions.partition_point(|other| other.count >= count);
-        reactions.insert(
-            place,
-            Reaction {
-                name,
-                count,
-                is_own,
-            },
-        );
-    }
-    reactions
 }
 
 /// The stored values that may be shown beside the fetched ones. An answer that has no room for everything may have left

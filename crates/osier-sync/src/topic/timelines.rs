@@ -160,12 +160,20 @@ impl Timeline {
         lacking
     }
 
-    /// A view on the values of some members starts again when their devices change. Its subscriptions have passed over
-    /// those of a device that the roster lacked (`VAL-14`).
+    /// No subscription tells of a change of the roster.
     fn follow_roster(&mut self, authors: &Authors, cx: &mut Context<'_>) {
-        if let (Scope::Values(query), Some(reported)) = (&self.wanted.scope, &self.reported)
-            && reported.authors != *authors
-            && query.with_all_devices(&reported.authors) != query.with_all_devices(authors)
+        let reported = self.reported.as_ref().map(|reported| &reported.authors);
+        let Some(before) = reported.filter(|before| *before != authors) else {
+            return;
+        };
+        if before.retracted_by_admins(cx.topic) != authors.retracted_by_admins(cx.topic) {
+            for inquiry in self.inquiries.values_mut() {
+                inquiry.doubt_counts(cx.now);
+            }
+        }
+        // The subscriptions have passed over the values of a device that the roster lacked (`VAL-14`).
+        if let Scope::Values(query) = &self.wanted.scope
+            && query.with_all_devices(before) != query.with_all_devices(authors)
         {
             for inquiry in self.inquiries.values_mut() {
                 inquiry.cancel_request(cx);

@@ -1,6 +1,7 @@
 //! Threads and reactions (`specs/24-threads.md`), where random runs are too small to test them.
 
 use osier_core::{Entry, Role, Verified, testing::Chain};
+use osier_roster::Change;
 use osier_session::{Anchor, Mark, ReadMark};
 use osier_sim::{MS, NodeSpec, SEC, World};
 use osier_sync::{Message, TimelineId, Unproven};
@@ -212,6 +213,37 @@ fn replies_count_that_arrive_before_their_parent_or_without_their_pointer() {
         let thread = world.open_thread(LIGHT, 0, question.hash(), 5);
         assert_eq!(texts(&proven(&mut world, thread, SEC)), ["early"]);
     }
+}
+
+/// `VAL-10`, `THR-4`: an admin's retraction is a record of the roster, which no subscription brings.
+#[test]
+fn counts_follow_an_admins_retraction() {
+    let mut world = running(&[NodeSpec::light(10), NodeSpec::peer()], |knobs| {
+        knobs.closed = 1;
+        knobs.values = 1;
+    });
+    write(&mut world, ARCHIVE, 1);
+    let question = world.offline_window(ARCHIVE, 0, 1).messages[0].mark;
+    write(&mut world, ARCHIVE, 200);
+    world.reply((OTHER, 0), question.hash(), "spam");
+    for key in ["old", "new"] {
+        world.set_value((OTHER, 0), None, key, Some("spam"));
+        world.run_for(SEC);
+    }
+    let channel = world.open_timeline(LIGHT, 0, Some(Anchor::At(question)), 1);
+    let view = world.open_values(LIGHT, 0, 1);
+    assert_eq!(proven(&mut world, channel, 5 * SEC)[0].replies, Some(1));
+    assert_eq!(world.screen(view).values.count, 2);
+
+    let reply = world.offline_window(ARCHIVE, 0, 1).messages[0].hash();
+    let left_out = world.offline_values(ARCHIVE, 0, 2).list[0].mark.hash();
+    for message in [reply, left_out] {
+        let topic = world.topic(0);
+        world.change_roster(ARCHIVE, Change::Retract { topic, message });
+    }
+    assert_eq!(proven(&mut world, channel, 3 * SEC)[0].replies, Some(0));
+    let shown = world.screen(view);
+    assert_eq!((shown.unproven, shown.values.count), (None, 1));
 }
 
 /// `VAL-13`: each archive has one reply, and together they have two.

@@ -134,6 +134,7 @@ impl Timelines {
                 last_progress: cx.now,
                 checkpoint: None,
                 overtaking: Vec::new(),
+                has_doubtful_counts: false,
             });
         }
     }

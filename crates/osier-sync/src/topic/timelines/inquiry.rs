@@ -52,6 +52,8 @@ pub(crate) struct ExcerptRequest {
     pub(super) checkpoint: Option<Arc<Heard>>,
     /// What the subscription has brought meanwhile. The answer's snapshot may be older than that.
     pub(super) overtaking: Vec<Verified<Entry>>,
+    /// Likewise, whether an admin has retracted something meanwhile.
+    pub(super) has_doubtful_counts: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -170,6 +172,20 @@ impl Inquiry {
         self.repeat_at = follower.now.after(EXCERPT_REFRESH_GAP);
         if let Some(evidence) = &mut self.evidence {
             evidence.append(&request.overtaking, follower);
+        }
+        if request.has_doubtful_counts {
+            self.doubt_counts(follower.now);
+        }
+    }
+
+    /// An admin's retraction may name what the provider has only counted (`VAL-10`).
+    pub(super) fn doubt_counts(&mut self, now: Instant) {
+        if let Some(request) = &mut self.request {
+            request.has_doubtful_counts = true;
+        }
+        let evidence = self.evidence.as_mut();
+        if let Some(values) = evidence.and_then(|evidence| evidence.values.as_mut()) {
+            values.doubt_counts(now);
         }
     }
 

@@ -177,6 +177,15 @@ impl ValueEvidence {
         }
     }
 
+    /// Doubts each subject of which something is counted and not listed.
+    pub(super) fn doubt_counts(&mut self, now: Instant) {
+        for (subject, set) in &Arc::clone(&self.subjects).sets {
+            if !set.is_whole() || set.replies.count > 0 {
+                self.doubt(*subject, now);
+            }
+        }
+    }
+
     fn edit(&mut self, subject: SubjectId, change: impl FnOnce(&mut ValueSet)) {
         if let Some(set) = Arc::make_mut(&mut self.subjects).sets.get_mut(&subject) {
             change(Arc::make_mut(set));
