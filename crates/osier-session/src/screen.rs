@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use self::{
     choose::answer,
-    update::{Archive, Question, Step},
+    update::{Question, ScreenSource, Step},
 };
 use crate::{
     excerpt::trusted,
@@ -70,7 +70,7 @@ pub struct Fingerprint([u8; 8]);
 
 /// What the entries of a saved screen were chosen for. The field order is the stored form.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Outline {
+struct Purpose {
     views: Vec<ValueQuery>,
     /// Stands for the last request, and for all that its provider had outside the cache.
     source: Option<Digest>,
@@ -97,7 +97,7 @@ impl Fingerprint {
     }
 }
 
-impl Outline {
+impl Purpose {
     /// One that cannot be read counts as none, because the next refresh replaces it.
     fn read(view: &dyn View) -> Result<Self, ViewError> {
         let decode = |row: Vec<u8>| decode_canonical("screen row", &row, FRAME_BYTES_MAX).ok();
@@ -117,5 +117,5 @@ pub fn saved_values(view: &dyn View, subject: SubjectId) -> Result<Vec<Labelled>
 
 /// A time at which an archive had stored every entry that this node can have seen below its floor.
 pub fn screen_saved_at(view: &dyn View) -> Result<Option<Timestamp>, ViewError> {
-    Ok(Outline::read(view)?.present)
+    Ok(Purpose::read(view)?.present)
 }

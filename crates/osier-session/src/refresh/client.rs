@@ -25,7 +25,7 @@ use crate::{
     liveness::Moved,
     message::{Entries, Hello, Message, Mode},
     output::{ClientEnd, CutReason, SessionOutput, Started},
-    screen::{Archive, Question, ScreenGoal, Step},
+    screen::{Question, ScreenGoal, ScreenSource, Step},
     session::{Interruption, Session},
     successors::{self, Links},
     version::{CAPABILITY_AUDIT, RequestKind},
@@ -73,7 +73,7 @@ struct Auditing {
     audit: Audit,
     marker: RefreshMarker,
     difference: Difference,
-    archive: Archive,
+    archive: ScreenSource,
     omits_store: bool,
 }
 
@@ -81,7 +81,7 @@ struct Conclusion {
     marker: RefreshMarker,
     matched: Matched,
     refreshed: Refreshed,
-    archive: Archive,
+    archive: ScreenSource,
     /// The cached entries that the owner has discarded.
     discarded: BTreeSet<EntryHash>,
     /// The offered entries that are outside the new cache.
@@ -287,7 +287,7 @@ impl RefreshClient {
             cached_messages += u64::from(listed.kind.is_message() && listed.time <= present);
         }
         let uncached = difference.refreshed.uncached;
-        let archive = Archive {
+        let archive = ScreenSource {
             node: self.config.provider,
             takes_requests: takes_audits,
             is_complete: marker.completeness.is_complete(),

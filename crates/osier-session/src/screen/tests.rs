@@ -24,8 +24,8 @@ fn view_of(name: &str) -> ValueQuery {
     }
 }
 
-fn archive() -> Archive {
-    Archive {
+fn archive() -> ScreenSource {
+    ScreenSource {
         node: secret(1).node_id(),
         takes_requests: true,
         is_complete: true,
@@ -37,7 +37,7 @@ fn archive() -> Archive {
     }
 }
 
-fn plan(archive: &Archive, views: Vec<ValueQuery>) -> Step {
+fn plan(archive: &ScreenSource, views: Vec<ValueQuery>) -> Step {
     let goal = ScreenGoal {
         messages: 50,
         bytes: 100_000,
@@ -61,15 +61,15 @@ fn ask(stored: &[Verified<Entry>], request: &ScreenRequest) -> Result<ScreenChan
 
 #[test]
 fn nothing_is_asked_if_the_cache_has_the_screen_or_the_provider_is_of_release_0_3() {
-    let full = Archive {
+    let full = ScreenSource {
         cached_messages: 50,
         ..archive()
     };
-    let whole = Archive {
+    let whole = ScreenSource {
         floor: None,
         ..archive()
     };
-    let earlier = Archive {
+    let earlier = ScreenSource {
         takes_requests: false,
         ..archive()
     };

@@ -7,7 +7,7 @@ use osier_core::{
 use osier_view::{ScreenEdit, ScreenPart, View, ViewError, is_message};
 
 use super::{
-    Fingerprint, Outline, ScreenChange, ScreenGoal, ScreenRequest, choose::screen_bytes,
+    Fingerprint, Purpose, ScreenChange, ScreenGoal, ScreenRequest, choose::screen_bytes,
     saved_entries,
 };
 use crate::{
@@ -20,7 +20,7 @@ use crate::{
 
 /// What a refresh has shown of its provider.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Archive {
+pub(crate) struct ScreenSource {
     pub(crate) node: NodeId,
     /// Release 0.3.0 does not.
     pub(crate) takes_requests: bool,
@@ -47,7 +47,7 @@ pub(crate) enum Step {
 pub(crate) struct Question {
     pub(crate) request: ScreenRequest,
     held: Vec<Verified<Entry>>,
-    outline: Outline,
+    outline: Purpose,
     may_drop: bool,
 }
 
@@ -56,9 +56,9 @@ impl ScreenGoal {
     pub(crate) fn plan(
         &self,
         view: &dyn View,
-        archive: &Archive,
+        archive: &ScreenSource,
     ) -> Result<(Step, Vec<ValueQuery>), ViewError> {
-        let stored = Outline::read(view)?;
+        let stored = Purpose::read(view)?;
         let mut views = self.views.clone();
         let earlier = stored.views.iter();
         views.extend(earlier.filter(|view| !self.views.contains(view)).cloned());
@@ -68,9 +68,9 @@ impl ScreenGoal {
         {
             views.clone_from(&stored.views);
         }
-        let mut outline = Outline {
+        let mut outline = Purpose {
             views: views.clone(),
-            ..Outline::default()
+            ..Purpose::default()
         };
         let messages = self.messages.saturating_sub(archive.cached_messages);
         let floor = archive.floor.unwrap_or_default();
@@ -155,7 +155,7 @@ impl Question {
     }
 }
 
-impl Outline {
+impl Purpose {
     fn edit(&self, entries: Vec<Verified<Entry>>) -> ScreenEdit {
         let is_needed = *self != Self::default() || !entries.is_empty();
         ScreenEdit {
