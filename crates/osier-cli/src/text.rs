@@ -4,7 +4,7 @@ use std::fmt::Display;
 
 use osier::{
     Kind,
-    internal::core::{Label, Retraction, ValueContent},
+    internal::core::{Label, Retraction, Thread, ValueContent},
 };
 use osier_api::{Entry, Event, Hex, Item, Message};
 
@@ -46,7 +46,8 @@ pub(crate) fn content(items: &[Item], parent: Option<&Hex>) -> String {
     }
     match items {
         [] => String::new(),
-        [only] => preview(only),
+        // The second item of a retracted reply named its parent.
+        [only] | [only @ Item::Gone(_), Item::Gone(_)] => preview(only),
         [first, rest @ ..] => format!("{} (and {} more items)", preview(first), rest.len()),
     }
 }
@@ -81,6 +82,9 @@ fn value(label: &Item, content: &Item) -> String {
         Some((hash, _)) => format!("value about {}", hash.short()),
         None => "value".to_owned(),
     };
+    if label.message().is_none() && parsed.key == Thread::POINTER_KEY && parsed.bytes.is_empty() {
+        return "(pointer at the reply that follows)".to_owned();
+    }
     let key = one_line(&parsed.key);
     if label.is_set {
         format!(

@@ -15,8 +15,6 @@ use crate::{
 /// No text begins with it, so a program that reads every text item passes over this one.
 const PARENT_PREFIX: &[u8] = b"\xffreply";
 
-const POINTER_KEY: &str = "reply";
-
 /// The replies to the message with this hash.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Thread(pub EntryHash);
@@ -27,6 +25,9 @@ impl Thread {
 
     /// The size of that item.
     pub const ITEM_BYTES: usize = PARENT_PREFIX.len() + size_of::<EntryHash>();
+
+    /// The key of every pointer.
+    pub const POINTER_KEY: &str = "reply";
 
     /// `None` if the entry is no reply, or has lost its content.
     pub fn of(entry: &Entry) -> Option<Self> {
@@ -61,20 +62,31 @@ impl Thread {
 
     /// The items of the pointer that has this place in its author's chain (`THR-2`).
     pub fn pointer(self, seq: Seq, time: Timestamp) -> Vec<Bytes> {
-        // With the time, the two sides of a fork have different slots.
-        let slot = u128::from(time.as_millis()) << 64 | u128::from(seq.get());
         let label = Label {
             subject: self.subject(),
             message_author: None,
-            slot: Slot::from_bytes(slot.to_be_bytes()),
+            slot: pointer_slot(seq, time),
             is_set: true,
         };
         let content = ValueContent {
-            key: POINTER_KEY.to_owned(),
+            key: Self::POINTER_KEY.to_owned(),
             bytes: Bytes::new(),
         };
         value_items(label, content)
     }
+
+    /// Whether a value is one that no person has set.
+    pub fn is_pointer(entry: &Entry) -> bool {
+        let header = entry.header();
+        Label::of(entry)
+            .is_some_and(|label| label.slot == pointer_slot(header.seq(), header.time()))
+    }
+}
+
+/// With the time, the two sides of a fork have different slots.
+fn pointer_slot(seq: Seq, time: Timestamp) -> Slot {
+    let slot = u128::from(time.as_millis()) << 64 | u128::from(seq.get());
+    Slot::from_bytes(slot.to_be_bytes())
 }
 
 fn parent_item<T>(kind: Kind, items: &[T]) -> Option<&T> {
@@ -98,6 +110,12 @@ mod tests {
         let [pointer, reply] = chain.reply(&parent, "answer");
         assert_eq!(reply.reply_to(), Some(parent.hash()));
         assert_eq!(Label::of(&pointer).unwrap().subject, thread.subject());
+        assert!(Thread::is_pointer(&pointer));
+        assert!(!Thread::is_pointer(&chain.set_on(
+            &parent,
+            Thread::POINTER_KEY,
+            Some("")
+        )));
 
         let retracted = Retraction::erase(&reply);
         assert_eq!(retracted.reply_to(), None);

@@ -66,7 +66,11 @@ impl Topic {
     /// What no archive can be asked about is taken on trust, so that a person can reply offline.
     async fn check_parent(&self, parent: Place) -> Result<()> {
         if let Some(mark) = parent.mark() {
-            return self.check_mark(mark).await;
+            self.check_mark(mark).await?;
+            // A mark comes from a timeline, so it is not worth a request.
+            if !self.info().await?.coverage.is_complete() {
+                return Ok(());
+            }
         }
         let hash = parent.hash();
         match self.entry(hash).await {

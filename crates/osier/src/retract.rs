@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use osier_core::{Entry, EntryHash, Kind, Label, NodeId, Retraction, Role, Seq, Verified};
+use osier_core::{Entry, EntryHash, Kind, Label, NodeId, Retraction, Role, Seq, Thread, Verified};
 use osier_session::{Mark, View, ViewError, quarantined_entry, stored_entry};
 
 use crate::{
@@ -114,7 +114,7 @@ impl Topic {
     /// On the control topic of a space, it does so in every listed topic in which this node may.
     ///
     /// # Errors
-    /// If this node keeps only part of the topic, or cannot get up to date with its archives within ten
+    /// If this node lacks some of what `author` has written, or cannot get up to date with its archives within ten
     /// seconds, and as for [`Topic::retract`].
     pub async fn retract_all(&self, author: NodeId) -> Result<Vec<EntryHash>> {
         let is_own = self.authors()?.may_retract(self.inner.id(), author) && !self.is_owned()
@@ -154,7 +154,8 @@ impl Topic {
         {
             self.require_up_to_date(None).await?;
         }
-        if !self.info().await?.coverage.is_complete() {
+        let info = self.info().await?;
+        if !info.coverage.is_complete() && !self.has_own_chain(author, info.own_seq).await? {
             return Err(Error::PartialHistory);
         }
         let store = self.inner.store()?;
@@ -170,12 +171,30 @@ impl Topic {
                 let Some(entry) = entry.map_err(Error::read)? else {
                     continue;
                 };
-                let has_content = entry.header().kind() == Kind::APPLICATION || is_value(&entry);
+                let has_content = entry.header().kind() == Kind::APPLICATION
+                    || is_value(&entry) && !Thread::is_pointer(&entry);
                 if has_content && !store.is_retracted(&entry)? {
                     standing.push(entry.hash());
                 }
             }
             Ok(standing)
+        })
+        .await
+    }
+
+    /// Whether `author` is this node, and it has kept all that it has written, as a light node does (`LGT-17`).
+    async fn has_own_chain(&self, author: NodeId, last: u64) -> Result<bool> {
+        if author != self.inner.id() {
+            return Ok(false);
+        }
+        self.read(move |view| {
+            let logged = view.chain(&author, None, usize::MAX).map_err(Error::read)?;
+            let kept = view
+                .quarantined_chain(&author, Seq::FIRST)
+                .map_err(Error::read)?;
+            let mut held: BTreeSet<Seq> = logged.iter().map(|(seq, _)| *seq).collect();
+            held.extend(kept.iter().map(|place| place.seq));
+            Ok(held.len() as u64 >= last)
         })
         .await
     }

@@ -44,6 +44,109 @@ fn until_proven(node: &Node, subject: &str, expected: &[&str]) {
     });
 }
 
+fn reply(node: &Node, parent: &str, text: &str) {
+    node.ok(&["publish", TOPIC, "--text", text, "--reply-to", parent]);
+}
+
+fn until_replies(node: &Node, parent: &str, expected: &[&str]) {
+    wait_until(&format!("the thread has {expected:?}"), || {
+        let page = get(node, &format!("messages?thread={parent}"));
+        let replies = page["messages"].as_array().expect("they are a list").iter();
+        let shown: Vec<_> = replies
+            .map(|reply| reply["items"][0]["text"].as_str().unwrap_or(""))
+            .collect();
+        page["status"]["proven"] == true && shown == expected
+    });
+}
+
+/// The first message of the topic, with its values.
+fn first_message(node: &Node, hash: &str) -> Value {
+    let second = &get(node, &format!("messages?after={hash}&limit=1"))["messages"][0];
+    let page = get(
+        node,
+        &format!(
+            "messages?before={}&values=true",
+            second["hash"].as_str().expect("a hash")
+        ),
+    );
+    assert_eq!(page["status"]["proven"], true);
+    page["messages"][0].clone()
+}
+
+/// `THR-4`, `THR-6`.
+#[test]
+fn every_kind_of_node_proves_the_same_thread() {
+    let archive = Node::start();
+    let ticket = archive.new_topic(TOPIC);
+    let question = publish(&archive, "Monday or Friday?");
+    reply(&archive, &question, "Monday");
+    set(&archive, &question, "reaction/+1", "1");
+    archive.publish_lines(TOPIC, &lines("later", 1_500));
+    let small = [("OSIER_LIMITS_REPLAY_ENTRIES", "5")];
+    let mut expected = vec!["Monday"];
+    let members = ["peer", "replay", "light"].map(|role| {
+        let member = Node::start_with(Folder::new(), &small);
+        member.join_as(&ticket, role);
+        until_replies(&member, &question, &expected);
+        reply(&member, &question, role);
+        expected.push(role);
+        until_replies(&archive, &question, &expected);
+        member
+    });
+    for node in members.iter().chain([&archive]) {
+        until_replies(node, &question, &expected);
+        let shown = first_message(node, &question);
+        assert_eq!(shown["replies"], 4);
+        assert_eq!(
+            shown["reactions"],
+            serde_json::json!([{"name": "+1", "count": 1, "own": node.id() == archive.id()}])
+        );
+    }
+    let printed = members[2].ok(&["log", TOPIC, "--thread", &question, "--tail", "1"]);
+    assert!(
+        printed.contains(&format!("(reply to {}) light", &question[..8])),
+        "{printed}"
+    );
+    archive.new_topic("other");
+    let mark = first_message(&archive, &question)["mark"].clone();
+    let elsewhere = [
+        "publish",
+        "other",
+        "--text",
+        "x",
+        "--reply-to",
+        mark.as_str().unwrap(),
+    ];
+    let (_, error) = fails(&archive.data(), &elsewhere);
+    assert!(error.contains(&question[..8]), "{error}");
+    assert_eq!(archive.ok(&["export", TOPIC]).lines().count(), 1_505);
+}
+
+/// `LGT-17`: its entries have long left its cache.
+#[test]
+fn a_light_member_retracts_all_that_it_has_written() {
+    let archive = Node::start();
+    let ticket = archive.new_topic(TOPIC);
+    let member = Node::start();
+    member.join_as(&ticket, "light");
+    let question = publish(&member, "a question");
+    set(&member, "profile", "name", "overwritten");
+    set(&member, "profile", "name", "current");
+    reply(&member, &question, "an answer");
+    until_replies(&archive, &question, &["an answer"]);
+    archive.publish_lines(TOPIC, &lines("later", 1_500));
+    wait_until("the cache has moved on", || {
+        member.status(TOPIC)["coverage"] != "complete"
+    });
+
+    let printed = member.ok(&["retract", TOPIC, "--author", &member.id()]);
+    assert!(printed.starts_with("Retracted 4 "), "{printed}");
+    until_replies(&archive, &question, &[""]);
+    until_proven(&archive, "profile", &[]);
+    let log = archive.ok(&["log", TOPIC]);
+    assert!(!log.contains("overwritten") && !log.contains("a question"));
+}
+
 /// `VAL-9`: the profile and the edit are far below what the light and the replay node keep.
 #[test]
 fn every_kind_of_node_proves_the_same_values() {
@@ -290,6 +393,50 @@ fn a_light_node_gets_values_from_an_archive_of_another_release() {
             );
             until_proven(&light, "profile&limit=1", &["mood"]);
         }
+    }
+}
+
+/// `THR-1`, `THR-5`, `THR-6`.
+#[test]
+#[ignore = "needs older releases"]
+fn a_released_archive_carries_replies_and_counts_them_once_it_is_upgraded() {
+    for release in Release::programs(Release::V0_3..) {
+        let archive = Node::start_of(&release, Folder::new());
+        let ticket = archive.new_topic(TOPIC);
+        let question = publish(&archive, "Monday or Friday?");
+        set(&archive, &question, "reaction/+1", "1");
+        archive.publish_lines(TOPIC, &lines("later", 1_500));
+        let light = Node::joined(&Program::present(), &ticket, "light");
+        reply(&light, &question, "Friday");
+        wait_until("the archive shows the reply", || {
+            get(&archive, "messages?limit=1")["messages"][0]["items"][0]["text"] == "Friday"
+        });
+        let shown = first_message(&light, &question);
+        assert_eq!(
+            (&shown["replies"], &shown["reactions"][0]["count"]),
+            (&Value::Null, &1.into())
+        );
+        let status = &get(&light, &format!("messages?thread={question}"))["status"];
+        assert_eq!(status["code"], "unconfirmed");
+        assert!(
+            status["details"].as_str().unwrap().contains("upgrade"),
+            "{status}"
+        );
+
+        // A read mark of this release names its topic, in a form that the earlier one reads.
+        let mark = &get(&light, "messages")["read_mark"];
+        assert_eq!(
+            get(
+                &archive,
+                &format!("unread?since={}", mark.as_str().unwrap())
+            )["count"],
+            0
+        );
+
+        let upgraded = Node::start_in(archive.stop());
+        let newcomer = Node::joined(&Program::present(), &upgraded.ticket(TOPIC), "light");
+        until_replies(&newcomer, &question, &["Friday"]);
+        assert_eq!(first_message(&newcomer, &question)["replies"], 1);
     }
 }
 

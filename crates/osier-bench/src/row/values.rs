@@ -175,7 +175,7 @@ async fn with_reactions(
             let message = entries[usize::try_from(author)?].clone();
             entries.push(generator.value(author, Some(&message), "edit"));
             for reactor in MESSAGES..MESSAGES + reactions {
-                entries.push(generator.value(reactor, Some(&message), "reaction"));
+                entries.push(generator.value(reactor, Some(&message), "reaction/+1"));
             }
         }
         put(store, entries)
@@ -209,6 +209,12 @@ async fn first_screen(
         update.status.is_proven() && update.messages.len() == SCREEN as usize,
         "{:?}",
         update.status
+    );
+    let reactions = last.reactions.iter().flatten();
+    let counted: u64 = reactions.map(|reaction| reaction.count).sum();
+    ensure!(
+        counted == count.saturating_sub(1),
+        "reactions are miscounted"
     );
     ensure!(
         last.values.count == count && is_edited == (count > 0),

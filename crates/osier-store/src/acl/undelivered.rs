@@ -1,6 +1,6 @@
 //! A node's own entries that its loss of write access has kept from the archives (`CMP-228`).
 
-use osier_core::{Entry, NodeId, Retraction, Seq, TopicId, Verified};
+use osier_core::{Entry, NodeId, Retraction, Seq, Thread, TopicId, Verified};
 
 use super::{access, quarantine, walk::Walk};
 use crate::{
@@ -70,7 +70,10 @@ fn read(
     let mut entries = Vec::new();
     for wire in stored {
         let entry = log::trusted(wire)?;
-        if Retraction::is_retractable(entry.header().kind()) && retraction::has_text(&entry) {
+        if Retraction::is_retractable(entry.header().kind())
+            && retraction::has_text(&entry)
+            && !Thread::is_pointer(&entry)
+        {
             entries.push(entry);
         }
     }

@@ -39,7 +39,7 @@ impl Error {
             Self::NostrEntry(_) => "have the relay's moderator remove the event",
             Self::KeyReused => "use a new key for each message",
             Self::NotUpToDate { .. } => "try again when this node has synced with that archive",
-            Self::PartialHistory => "join the topic as a peer first, or ask its owner",
+            Self::PartialHistory => "join the topic as a peer first",
             Self::Node(NodeError::Command(CommandError::TopicFull(_))) => {
                 "retract messages, or raise the limit"
             }
