@@ -325,7 +325,7 @@ impl SpaceState {
             incomplete,
             badge,
             code: code.as_str().to_owned(),
-            text: wording::end_user::history_text(code, loss.as_slice()),
+            text: wording::end_user::space_text(code, loss.as_slice()),
             details,
             cursor: None,
             verdict: match state.verdict {

@@ -28,7 +28,7 @@ pub struct TimelineMessage {
     pub time_ms: u64,
     pub kind: u64,
     pub items: Vec<Item>,
-    /// The hash of the message that it replies to. A retraction erases that too.
+    /// The hash of the message that it replies to, unless it has lost its content.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub reply_to: Option<Hex>,

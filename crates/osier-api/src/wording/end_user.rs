@@ -7,6 +7,9 @@ use osier::{Membership, Roster, TimelineStatus, ValueUpdate};
 use super::{join, status_text};
 use crate::{state_code::StateCode, warning::Warning};
 
+const WAY_BACK: &str =
+    "To return, link it from another of your devices, or else ask for an invite.";
+
 pub(crate) fn timeline_text(status: &TimelineStatus) -> String {
     let proven = if status.lost_before.is_some() {
         warning_text(Warning::Lost)
@@ -52,13 +55,21 @@ pub(crate) fn unread_text(code: StateCode) -> String {
     )
 }
 
-/// For a topic or a space.
-pub(crate) fn history_text(code: StateCode, warnings: &[Warning]) -> String {
+pub(crate) fn topic_text(code: StateCode, warnings: &[Warning]) -> String {
     let complete = if warnings.contains(&Warning::Lost) {
         "All that is left is here."
     } else {
         "The whole history is here."
     };
+    history_text(code, complete, warnings)
+}
+
+/// It does not say "whole", because only its topics know of a loss that an archive has declared.
+pub(crate) fn space_text(code: StateCode, warnings: &[Warning]) -> String {
+    history_text(code, "Everything is up to date.", warnings)
+}
+
+fn history_text(code: StateCode, complete: &str, warnings: &[Warning]) -> String {
     let is_up_to_date = matches!(code, StateCode::Complete | StateCode::Recent);
     // The state has said already that something may be missing.
     let told = warnings
@@ -102,12 +113,10 @@ fn state(code: StateCode, proven: &str, doubt: &str) -> String {
         StateCode::Recent => return "Recent messages are here, and up to date.".to_owned(),
         StateCode::NoList => return "Waiting for the owner to set this space up.".to_owned(),
         StateCode::Removed => {
-            return "This device was removed from the space. To return, ask for a new invite."
-                .to_owned();
+            return format!("This device is no longer in the space. {WAY_BACK}");
         }
         StateCode::Unlisted => {
-            return "The space does not know this device. To return, ask for a new invite."
-                .to_owned();
+            return format!("The space does not know this device. {WAY_BACK}");
         }
         StateCode::Halted => {
             return "Nothing can be written until the owner or an admin has repaired the space."

@@ -78,7 +78,7 @@ impl Status {
         let warnings = Warning::all(context);
         Self {
             code: code.as_str().to_owned(),
-            text: end_user::history_text(code, &warnings),
+            text: end_user::topic_text(code, &warnings),
             warnings: warnings.into_iter().map(Warning::code).collect(),
             pending: context.detail.pending_entries,
             undelivered: context.undelivered,
@@ -244,7 +244,7 @@ fn synced(context: &TopicContext, state: &TopicState, synced: &Synced) -> Wordin
                 .find(|provider| provider.connected && provider.role == Role::Archive)
             {
                 _ if context.is_light && !context.is_cache => {
-"Until its next start this light node works as a replay node, because it is a provider or its archives cannot serve it.".to_owned()
+"Until its next start this light node works as a replay node, because it is a provider, or no archive could serve it.".to_owned()
 }
                 _ if context.is_light => {
                     "A light node fetches older messages when they are shown.".to_owned()
