@@ -9,6 +9,7 @@ const template = find("#message", HTMLTemplateElement);
 
 /** A member can set any key, so only these are shown. */
 const REACTIONS = ["👍", "❤️", "😂"];
+const NOBODY = { count: 0, own: false };
 
 const DAY = new Intl.DateTimeFormat(undefined, { dateStyle: "full" });
 const TIME = new Intl.DateTimeFormat(undefined, { timeStyle: "short" });
@@ -39,7 +40,7 @@ export function createRow(topic, message, me) {
   find(".pending", HTMLElement, row).hidden = isUndelivered || !(pending || edit?.pending);
   find(".undelivered", HTMLElement, row).hidden = !isUndelivered;
   find(".actions", HTMLElement, row).hidden = removed !== null;
-  showReactions(row, topic, message, me);
+  showReactions(row, topic, message);
 
   const change = find(".edit", HTMLButtonElement, row);
   const retract = find(".retract", HTMLButtonElement, row);
@@ -57,23 +58,19 @@ export function createRow(topic, message, me) {
  * @param {HTMLElement} row
  * @param {TopicHandle} topic
  * @param {TimelineMessage} message
- * @param {string} me
  */
-function showReactions(row, topic, { mark, values = [], value_totals }, me) {
+function showReactions(row, topic, { mark, reactions = [] }) {
   const shown = find(".reactions", HTMLElement, row);
   const offered = [];
   for (const emoji of REACTIONS) {
     const key = `reaction/${emoji}`;
-    const members = values.filter((value) => value.key === key).map(({ person }) => person);
-    const isMine = members.includes(me);
+    const { count, own: isMine } = reactions.find(({ name }) => name === emoji) ?? NOBODY;
     const button = document.createElement("button");
     button.name = key;
     button.ariaPressed = String(isMine);
     button.onclick = () => topic.set(mark, key, isMine ? null : "").catch(showProblem);
-    // A timeline brings only the newest of a crowd's reactions.
-    const count = `${members.length}${value_totals?.has_more ? "+" : ""}`;
-    button.textContent = members.length === 0 ? emoji : `${emoji} ${count}`;
-    if (members.length === 0) offered.push(button);
+    button.textContent = count === 0 ? emoji : `${emoji} ${count}`;
+    if (count === 0) offered.push(button);
     else shown.append(button);
   }
   find(".actions", HTMLElement, row).prepend(...offered);

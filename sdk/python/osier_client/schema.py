@@ -591,8 +591,10 @@ class Status(TypedDict):
     away: list[Away]
     badge: Badge
     brief: str
+    code: NotRequired[str]
     complete: bool
     complete_until: int | None
+    details: NotRequired[str]
     duplicate_key: bool
     lost_before: NotRequired[int]
     missing: NotRequired[int | None]
@@ -602,6 +604,7 @@ class Status(TypedDict):
     recovering: bool
     text: str
     undelivered: NotRequired[int]
+    warnings: NotRequired[list[str]]
     withheld_items: int
 
 
@@ -633,6 +636,7 @@ class Entry(TypedDict):
     member: NotRequired[Hex]
     position: NotRequired[str]
     prev: NotRequired[Hex | None]
+    reply_to: NotRequired[Hex]
     seq: int
     time_ms: int
 
@@ -668,6 +672,7 @@ class HistoryTruncatedMessage(HistoryTruncatedEvent):
 class Roster(TypedDict):
     archives: list[Hex]
     awaits_old_server: NotRequired[bool]
+    details: NotRequired[str]
     halt: RosterHalt | None
     inherited_until: NotRequired[int]
     invites: list[RosterInvite]

@@ -1,6 +1,14 @@
 // Converts between the API's items and an app's text and bytes.
 
-import type { Entry, Item, RawTimelineMessage, RawValue, Reaction, Removal, ValueTotals } from "./api.js";
+import type {
+  Entry,
+  Item,
+  RawTimelineMessage,
+  RawValue,
+  Reaction,
+  Removal,
+  ValueTotals,
+} from "./api.js";
 import { invalidInput } from "./error.js";
 import { wellFormed } from "./text.js";
 
@@ -31,7 +39,7 @@ export interface TopicMessage extends Payload {
   items: Item[];
   /** Why the message has no content, or null if it has. */
   removed: Removal | null;
-  /** The hash of the message that it replies to. A retraction erases that too. */
+  /** The hash of the message that it replies to, unless it has lost its content. */
   reply_to?: string;
 }
 

@@ -24,8 +24,8 @@ export function refusal(status: number, body: string): OsierError {
     // The status alone has to do.
   }
   const { error = `unexpected HTTP ${status}`, hint, code } = fields;
-  // Only a node of an earlier release leaves out the code.
-  if (!code && /unknown field `/.test(error)) {
+  // Only a node of an earlier release leaves out the code, or lacks a parameter that the SDK sends.
+  if ((!code || status === 400) && /unknown field `/.test(error)) {
     return new OsierError(error, UPGRADE_HINT, status, "unsupported");
   }
   return new OsierError(error, hint, status, code);

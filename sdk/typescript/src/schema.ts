@@ -300,6 +300,8 @@ export interface components {
             /** @description The log position. Present only in order of arrival. */
             position?: string;
             prev?: components["schemas"]["Hex"] | null;
+            /** @description The hash of the message that it replies to. A retraction erases that too. */
+            reply_to?: components["schemas"]["Hex"];
             /**
              * Format: int64
              * @description The sequence number in the author's chain, from 1.
@@ -782,6 +784,8 @@ export interface components {
             archives: components["schemas"]["Hex"][];
             /** @description Whether a replaced server has yet to hand over what it has. */
             awaits_old_server?: boolean;
+            /** @description The same for an operator, with the way out. */
+            details?: string;
             halt: components["schemas"]["RosterHalt"] | null;
             /**
              * Format: int64
@@ -807,7 +811,7 @@ export interface components {
              *     `accept_losses`.
              */
             suspended?: components["schemas"]["LostChange"][];
-            /** @description `membership` and `halt` in a sentence. */
+            /** @description `membership` and `halt` in one line for an app's users. */
             text: string;
             /** @description With the private ones that this member does not read. */
             topics: components["schemas"]["RosterTopic"][];
@@ -943,6 +947,8 @@ export interface components {
             badge: components["schemas"]["Badge"];
             /** @description A few words for a list. */
             brief: string;
+            /** @description The state, for programs, such as `complete`, `loading` or `unreachable`. Treat an unknown one like `unconfirmed`. */
+            code?: string;
             /** @description Whether the history is confirmed back to its beginning. */
             complete: boolean;
             /**
@@ -951,6 +957,8 @@ export interface components {
              *     It may be early but is never late. Null if nothing is proven.
              */
             complete_until: number | null;
+            /** @description The same for an operator, with node ids, causes and commands in backticks. */
+            details?: string;
             /** @description Whether another process was running with this node's key a short while ago. */
             duplicate_key: boolean;
             /**
@@ -972,13 +980,15 @@ export interface components {
             progress?: components["schemas"]["Progress"] | null;
             /** @description Whether this node may have lost entries, and holds back writes until it has them again. */
             recovering: boolean;
-            /** @description Full sentences, with commands in backticks. */
+            /** @description One line for an app's users. */
             text: string;
             /**
              * Format: int64
              * @description How many of its messages and values no archive had when it lost write access. Only a light node also counts them as pending.
              */
             undelivered?: number;
+            /** @description What else a person should know, such as `undelivered` or `away`, the most important first. */
+            warnings?: string[];
             /**
              * Format: int64
              * @description Items that arrived without their text, which no archive has supplied.
@@ -1138,7 +1148,7 @@ export interface components {
             ticket?: string;
             /** @description The providers being waited for, best first. */
             waiting: components["schemas"]["Hex"][];
-            /** @description Why it is not complete, in a sentence for people; null when it is. */
+            /** @description Why it is not complete, in sentences for an operator; null when it is. */
             why?: string | null;
             writing: components["schemas"]["Writing"];
         };

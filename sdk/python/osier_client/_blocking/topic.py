@@ -44,7 +44,9 @@ class TopicHandle:
         With `values`, each message has its edits, reactions and number of replies too, under the
         same proof. With `thread`, a hash or mark, it has only the replies to that message.
         """
-        return Timeline(self._transport, Window(self.id, newest, around, size, values, thread))._open()
+        return Timeline(
+            self._transport, Window(self.id, newest, around, size, values, thread)
+        )._open()
 
     def replay(
         self,
@@ -59,7 +61,14 @@ class TopicHandle:
         """
         return Replay(self._transport, ReplayState(self.id), callback, on_status)
 
-    def publish(self, content: str | bytes, *, force: bool = False, key: str | None = None, reply_to: str | None = None) -> Sent:
+    def publish(
+        self,
+        content: str | bytes,
+        *,
+        force: bool = False,
+        key: str | None = None,
+        reply_to: str | None = None,
+    ) -> Sent:
         """Appends a message after those of earlier calls, and returns once it is durable here.
 
         A `key` of 1 to 128 bytes makes the call safe to repeat, also after the app has restarted:
@@ -69,7 +78,9 @@ class TopicHandle:
 
         `force` writes even if the node is recovering lost entries, which may fork its chain.
         """
-        hashes = self._transport.writer.write(calls.publish(self.id, (content,), force, key, reply_to))
+        hashes = self._transport.writer.write(
+            calls.publish(self.id, (content,), force, key, reply_to)
+        )
         return Sent(hashes[0])
 
     def set(
@@ -143,7 +154,9 @@ class TopicHandle:
 
         With `local`, it answers at once with what this node has, proven or not.
         """
-        return self._transport.run(calls.messages(self.id, limit, before, after, local, values, thread))
+        return self._transport.run(
+            calls.messages(self.id, limit, before, after, local, values, thread)
+        )
 
     def undelivered(self) -> list[Entry]:
         """This node's messages and values that no archive had when it lost write access."""

@@ -117,7 +117,13 @@ def topic_status(topic: str) -> Steps[Status]:
     return described["status"]
 
 
-def publish(topic: str, entries: tuple[str | bytes, ...], force: bool, key: str | None, reply_to: str | None = None) -> Write:
+def publish(
+    topic: str,
+    entries: tuple[str | bytes, ...],
+    force: bool,
+    key: str | None,
+    reply_to: str | None = None,
+) -> Write:
     items = [encode_item(entry) for entry in entries]
     return Write(topic, Publication(items, force, key, reply_to))
 
@@ -171,7 +177,13 @@ def message(topic: str, hash: str) -> Steps[TopicMessage | None]:
 
 
 def messages(
-    topic: str, limit: int, before: str | None, after: str | None, local: bool, values: bool, thread: str | None
+    topic: str,
+    limit: int,
+    before: str | None,
+    after: str | None,
+    local: bool,
+    values: bool,
+    thread: str | None,
 ) -> Steps[Snapshot]:
     route = path(
         "topics",

@@ -109,8 +109,8 @@ class Endpoint:
 def refusal(status: int, body: bytes) -> OsierError:
     try:
         fields = json.loads(body)
-        # Only a node of an earlier release leaves out the code.
-        if "code" not in fields and "unknown field `" in fields["error"]:
+        # Only a node of an earlier release leaves out the code, or lacks a parameter of the SDK.
+        if ("code" not in fields or status == 400) and "unknown field `" in fields["error"]:
             return OsierError(fields["error"], UPGRADE_HINT, status, "unsupported")
         return OsierError(fields["error"], fields["hint"], status, fields.get("code"))
     except (ValueError, KeyError, TypeError):

@@ -2,8 +2,10 @@
 
 from abc import ABC, abstractmethod
 from collections.abc import Mapping
-from .status import TEXTS
 from typing import Any, Generic, TypeVar
+from weakref import WeakSet
+
+from .status import TEXTS
 
 S = TypeVar("S")
 
@@ -35,14 +37,17 @@ class LiveState(ABC, Generic[S]):
         self.has_opened = False
         self.has_ended = False
         self.error: Exception | None = None
+        self._readers: WeakSet[Reader[S]] = WeakSet()
 
     @abstractmethod
     def route(self) -> str:
         """The path of the next connection."""
 
-    @abstractmethod
     def reader(self) -> Reader[S]:
         """A reader that gets each later snapshot."""
+        reader = Reader(self.snapshot)
+        self._readers.add(reader)
+        return reader
 
     @abstractmethod
     def is_loading(self) -> bool:
@@ -56,9 +61,9 @@ class LiveState(ABC, Generic[S]):
     def _disconnect(self, state: Mapping[str, Any]) -> None:
         """Without the stream, changes may arrive unseen, so nothing is proven."""
 
-    @abstractmethod
     def _offer(self) -> None:
-        """Passes the snapshot to all readers."""
+        for reader in self._readers:
+            reader.offer(self.snapshot)
 
     def apply(self, event: Mapping[str, Any]) -> None:
         if self.has_ended:
@@ -83,8 +88,6 @@ class LiveState(ABC, Generic[S]):
         if not self.has_ended:
             self.has_ended = True
             self._disconnect(unconnected("ended", f"the {self.name} is closed"))
-
-
 
 
 def unconnected(code: str, reason: str) -> dict[str, Any]:

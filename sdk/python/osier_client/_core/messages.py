@@ -34,7 +34,7 @@ class TopicMessage:
     member: str | None = None
     """In a closed space: the member whose device `author` is."""
     reply_to: str | None = None
-    """The hash of the message that it replies to. A retraction erases that too."""
+    """The hash of the message that it replies to, unless it has lost its content."""
 
     @property
     def person(self) -> str:

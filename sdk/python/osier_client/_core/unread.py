@@ -3,9 +3,8 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any
-from weakref import WeakSet
 
-from .live import LiveState, Reader, unconnected
+from .live import LiveState, unconnected
 from .messages import Unread, parse_fields
 from .steps import path
 
@@ -40,15 +39,9 @@ class UnreadState(LiveState[UnreadSnapshot]):
         super().__init__("view", UnreadSnapshot((), opening))
         self._route = path("spaces", space, "unread", "live", limit=limit)
         self._by_id: dict[str, Unread] = {}
-        self._readers: WeakSet[Reader[UnreadSnapshot]] = WeakSet()
 
     def route(self) -> str:
         return self._route
-
-    def reader(self) -> Reader[UnreadSnapshot]:
-        reader = Reader(self.snapshot)
-        self._readers.add(reader)
-        return reader
 
     def is_loading(self) -> bool:
         return self.snapshot.status.loading
@@ -76,7 +69,3 @@ class UnreadState(LiveState[UnreadSnapshot]):
             for topic in self.snapshot.topics
         )
         self.snapshot = UnreadSnapshot(topics, status)
-
-    def _offer(self) -> None:
-        for reader in self._readers:
-            reader.offer(self.snapshot)

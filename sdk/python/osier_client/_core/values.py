@@ -3,10 +3,9 @@
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
-from weakref import WeakSet
 
 from ..schema import Away
-from .live import LiveState, Reader, unconnected
+from .live import LiveState, unconnected
 from .messages import Value, ValueTotals, parse_fields, parse_value
 from .steps import path
 
@@ -59,15 +58,9 @@ class ValuesState(LiveState[ValuesSnapshot]):
         )
         self._by_hash: dict[str, Value] = {}
         self._is_connected = False
-        self._readers: WeakSet[Reader[ValuesSnapshot]] = WeakSet()
 
     def route(self) -> str:
         return self._route
-
-    def reader(self) -> Reader[ValuesSnapshot]:
-        reader = Reader(self.snapshot)
-        self._readers.add(reader)
-        return reader
 
     def is_loading(self) -> bool:
         return self.snapshot.status.loading
@@ -94,10 +87,6 @@ class ValuesState(LiveState[ValuesSnapshot]):
     def _disconnect(self, state: Mapping[str, Any]) -> None:
         self._is_connected = False
         self.snapshot = replace(self.snapshot, status=replace(self.snapshot.status, **state))
-
-    def _offer(self) -> None:
-        for reader in self._readers:
-            reader.offer(self.snapshot)
 
 
 _OPENING = ValuesSnapshot(

@@ -122,7 +122,7 @@ class Window(LiveState[Snapshot]):
         self._options = {"values": values, "thread": thread}
         self._size = _SIZE_DEFAULT if count is None else count
         self._by_hash: dict[str, TimelineMessage] = {}
-        self._readers: WeakSet[_TimelineReader] = WeakSet()
+        self._live_readers: WeakSet[_TimelineReader] = WeakSet()
         # The node's id for this timeline, while the stream is connected.
         self._id: str | None = None
         self._revision = 0
@@ -139,9 +139,7 @@ class Window(LiveState[Snapshot]):
         size = min(max(self._size, needed), size_max) if shown else self._size
         if around is None:
             return path("topics", self._topic, "timeline", newest=size, **self._options)
-        return path(
-            "topics", self._topic, "timeline", around=around, size=size, **self._options
-        )
+        return path("topics", self._topic, "timeline", around=around, size=size, **self._options)
 
     def is_loading(self) -> bool:
         return self.snapshot.status.loading
@@ -149,6 +147,7 @@ class Window(LiveState[Snapshot]):
     def reader(self) -> Reader[Snapshot]:
         reader = _TimelineReader(self.snapshot)
         self._readers.add(reader)
+        self._live_readers.add(reader)
         return reader
 
     def request_page(self, side: Literal["older", "newer"], count: int) -> Steps[Page]:
@@ -179,13 +178,13 @@ class Window(LiveState[Snapshot]):
         self._by_hash.update({message.hash: message for message in put})
         removed = {message.hash: message for message in put if message.removed}
         if removed:
-            for reader in self._readers:
+            for reader in self._live_readers:
                 reader.replace_removed(removed)
         messages = sorted(self._by_hash.values(), key=lambda message: message.mark)
         status = parse_status(event["status"])
         self.snapshot = Snapshot(tuple(messages), status, read_mark=event.get("read_mark"))
         live = [parse_timeline_message(data) for data in event["live"]]
-        for reader in self._readers:
+        for reader in self._live_readers:
             reader.add_live(live)
         self._offer()
 
@@ -195,10 +194,6 @@ class Window(LiveState[Snapshot]):
             self.snapshot.status, **state, complete=False, incomplete_reason=state["reason"]
         )
         self.snapshot = replace(self.snapshot, status=status)
-
-    def _offer(self) -> None:
-        for reader in self._readers:
-            reader.offer(self.snapshot)
 
     def _page_error(self) -> OsierError:
         if self._id is not None:

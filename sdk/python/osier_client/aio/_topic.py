@@ -62,7 +62,12 @@ class TopicHandle:
         return Replay(self._transport, ReplayState(self.id), callback, on_status)
 
     async def publish(
-        self, content: str | bytes, *, force: bool = False, key: str | None = None, reply_to: str | None = None
+        self,
+        content: str | bytes,
+        *,
+        force: bool = False,
+        key: str | None = None,
+        reply_to: str | None = None,
     ) -> Sent:
         """Appends a message after those of earlier calls, and returns once it is durable here.
 
@@ -73,7 +78,9 @@ class TopicHandle:
 
         `force` writes even if the node is recovering lost entries, which may fork its chain.
         """
-        hashes = await self._transport.writer.write(calls.publish(self.id, (content,), force, key, reply_to))
+        hashes = await self._transport.writer.write(
+            calls.publish(self.id, (content,), force, key, reply_to)
+        )
         return Sent(hashes[0])
 
     async def set(
