@@ -142,11 +142,16 @@ pub fn verdict<P: Proof>(rule: Rule, facts: &Facts<P>) -> Verdict<P> {
 }
 
 /// A drained archive that is complete, unless an announcement stands against it as in a verdict (`POL-206`).
+///
+/// Outdated archives can make up for each other, but none of them answers for an earlier store of
+/// this node that nobody saw go (`STO-215`).
 pub fn confirming_archive<P: Proof>(rule: Rule, facts: &Facts<P>) -> Option<NodeId> {
     let candidates = candidate::candidates(facts);
     let confirming = candidates.iter().find(|candidate| {
+        let says_complete = |proof: &P| proof.completeness().is_complete();
         candidate.is_archive()
             && candidate.is_complete
+            && (facts.me.account != Account::Open || candidate.proof().is_some_and(says_complete))
             && !is_contradicted(rule, candidate, facts, &candidates)
     });
     confirming.map(|candidate| candidate.node)

@@ -9,7 +9,9 @@ pub(super) mod split;
 
 use osier_core::{EntryHash, NodeId, Role, SessionId};
 use osier_policy::{Outcome, Phase, silent_at};
-use osier_session::{Checkpoints, ClientEnd, FailureReason, Mode, ReplayStep, Summary};
+use osier_session::{
+    Checkpoints, ClientEnd, FailureReason, Mode, RefuseReason, ReplayStep, Summary,
+};
 use osier_status::{DegradedReason, SyncEvent};
 
 use crate::{
@@ -426,6 +428,16 @@ fn client_ended(
     end: ClientEnd,
     cx: &mut Context<'_>,
 ) {
+    // Only a light node refuses so. It may be known by hearsay, and never ask this node for anything.
+    if let ClientEnd::Refused {
+        reason: RefuseReason::NotProvider,
+        ..
+    } = end
+    {
+        completion
+            .history
+            .remember_role(base, provider, Role::Replay);
+    }
     let last_batch = base.commits.batches_with_entries().next_back();
     if let Some(last) = last_batch
         && let ClientEnd::Drained(evidence) = &end

@@ -250,6 +250,25 @@ fn a_new_store_does_not_stand_in_for_an_unseen_one() {
     }
 }
 
+/// `STO-215`.
+#[test]
+fn outdated_archives_do_not_account_for_an_earlier_store_of_this_node() {
+    let mut facts = facts([
+        (node(1), trusted(outdated(2))),
+        (node(2), trusted(outdated(1))),
+    ]);
+    assert!(confirming_archive(Rule::StorageFirst, &facts).is_some());
+    facts.me.account = Account::Open;
+    assert_eq!(confirming_archive(Rule::StorageFirst, &facts), None);
+
+    let complete = trusted(drained(COMPLETE, 1));
+    facts.providers.insert(node(2), complete);
+    assert_eq!(
+        confirming_archive(Rule::StorageFirst, &facts),
+        Some(node(2))
+    );
+}
+
 #[test]
 fn an_archive_answers_neither_for_its_earlier_store_nor_before_its_bucket() {
     let mut facts = archive([]);

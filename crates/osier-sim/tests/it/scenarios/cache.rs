@@ -151,8 +151,8 @@ fn a_future_message_stays_while_one_archive_has_its_text() {
     no_violation(&world);
 }
 
-/// `CMP-222`. The ticket makes it a known member, as having been a gossip neighbour does. Only its
-/// refresh shows its role.
+/// `CMP-222`. The ticket makes it a known member, as having been a gossip neighbour does. Its
+/// refresh or its refusal shows its role.
 #[test]
 fn no_recovery_waits_for_a_light_node_that_has_left() {
     let mut world = joined_through(&[OWNER, LIGHT], one_archive());

@@ -180,3 +180,26 @@ fn an_owner_in_the_role_peer_is_told_how_to_end_its_recovery() {
     }
     assert!(!world.detail(0, 0).unwrap().is_recovering);
 }
+
+/// `STO-215`. The archive has stored that it met the owner's second store, but not yet that it holds all of it.
+#[test]
+fn an_archive_that_does_not_list_a_store_has_not_seen_it_go() {
+    let mut world = archives(2, Rule::default());
+    world.run_for(70 * SEC);
+    world.act(&Action::BackUp { node: OWNER });
+    world.stop(OWNER);
+    world.restore(OWNER);
+    world.start(OWNER);
+    world.run_for(5 * SEC);
+    assert!(is_complete(&world, OWNER));
+
+    world.act(&Action::BackUp { node: OWNER });
+    world.crash(ARCHIVE);
+    write(&mut world, OWNER, 3);
+    world.stop(OWNER);
+    world.restore(OWNER);
+    start_all(&mut world);
+    world.run_for(60 * SEC);
+    assert!(!is_complete(&world, OWNER) && !is_complete(&world, ARCHIVE));
+    assert_eq!(next_step(&world, OWNER), Some(NextStep::DeclareComplete));
+}

@@ -322,10 +322,11 @@ fn drained(
     );
     proof.note_comparison(session.state());
     let heard = cover_provider(base, completion, node, session, &proof, cx);
-    proof.discount(
-        (cx.me, completion.history.ledger().store()),
-        &heard.checkpoint,
-    );
+    // A checkpoint lists a store only if its signer has proved it, so silence about one settles nothing.
+    let ledger = completion.history.ledger();
+    if !ledger.has_open_store(cx.me) {
+        proof.discount((cx.me, ledger.store()), &heard.checkpoint);
+    }
     // The provider's checkpoint may have shown that the earlier entries are worth asking for.
     let has_skipped = completion.history.text_request(base, node).after < session.text_after()
         || completion
