@@ -106,7 +106,7 @@ impl World {
         self.announcements.entries.get(&topic).into_iter().flatten()
     }
 
-    /// Records the checkpoints that an engine is about to get.
+    /// Records the summaries and checkpoints that an engine is about to get.
     pub(super) fn note_heard(&mut self, index: NodeIndex, input: &Input) {
         let epoch = self.nodes[index].epoch;
         let (key, event) = match input {
@@ -115,7 +115,8 @@ impl World {
             _ => return,
         };
         match event {
-            SessionEvent::Started { .. } => {
+            SessionEvent::Started { session, .. } => {
+                self.snapshot_announced(index, *session);
                 self.announcements.started.insert((index, epoch, key));
             }
             SessionEvent::Checkpoints(checkpoints) => {

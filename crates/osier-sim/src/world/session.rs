@@ -146,11 +146,6 @@ impl World {
                         };
                         session.handle(SessionInput::Command(too_early), now);
                     }
-                    if transport.end == CLIENT
-                        && let SessionEvent::Started { session, .. } = &event
-                    {
-                        self.snapshot_announced(index, *session);
-                    }
                     transport.has_started |= matches!(event, SessionEvent::Started { .. });
                     self.check_session_end(index, &transport, &event);
                     self.push_input(index, Input::Session { key, event });
