@@ -83,6 +83,10 @@ pub(crate) struct Command {
     is_in_doubt: bool,
     /// Whether it was in doubt already when it was last sent.
     is_repeated: bool,
+    /// The node to which it has last been sent.
+    recipient: Option<NodeId>,
+    /// An earlier recipient that has not answered. It may record the change, whatever the next one says.
+    silent_recipient: Option<NodeId>,
     attempts: u32,
     /// It is neither signed nor sent before this.
     not_before: Instant,
@@ -262,7 +266,12 @@ impl Commands {
         cx: &mut Context<'_>,
     ) {
         if let Some(command) = self.queue.pop_front() {
-            cx.reply(command.id, result.map(Reply::Recorded));
+            let result = match result {
+                Ok(record) => Ok(Reply::Recorded(record)),
+                Err(_) if command.silent_recipient.is_some() => Err(RosterError::Unanswered.into()),
+                Err(error) => Err(error),
+            };
+            cx.reply(command.id, result);
         }
     }
 
@@ -336,6 +345,8 @@ impl Commands {
             sent: None,
             is_in_doubt: false,
             is_repeated: false,
+            recipient: None,
+            silent_recipient: None,
             attempts: 0,
             not_before: cx.now,
             witnesses_until: cx.now,
@@ -413,6 +424,10 @@ impl Commands {
         let to = Submitter { stream, id };
         command.sent = Some(to);
         command.is_repeated = command.is_in_doubt;
+        if command.is_in_doubt && command.recipient != target {
+            command.silent_recipient = command.recipient;
+        }
+        command.recipient = target;
         command.is_in_doubt = true;
         submit(base, to, submission, cx);
         Ok(None)
