@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use osier_core::{Entry, EntryHash, Label, NodeId, Retraction, Seq, Timestamp, Verified};
+use osier_core::{Entry, EntryHash, Label, NodeId, Retraction, Seq, Thread, Timestamp, Verified};
 use osier_session::{View, ViewError, quarantined_entry, stored_entry, tips_of};
 
 use crate::limit::OUTRANKED_SEARCHED_MAX;
@@ -25,7 +25,9 @@ pub struct Outranked {
 pub(crate) fn find(view: &dyn View, me: NodeId, from: Seq) -> Result<Vec<Outranked>, ViewError> {
     let own = own_entries(view, me, from)?;
     let mut outranked = Vec::new();
-    for value in own.values().filter(|entry| entry.has_all_text()) {
+    // A pointer has its slot to itself, and a copy would take it away from its reply (`THR-2`).
+    let may_repeat = |entry: &&Verified<Entry>| entry.has_all_text() && !Thread::is_pointer(entry);
+    for value in own.values().filter(may_repeat) {
         if is_outranked(value, &own) && !view.is_retracted(value)? {
             let items = value.items().iter();
             outranked.push(Outranked {

@@ -3,7 +3,7 @@
 use osier_core::{Entry, Role, Verified, testing::Chain};
 use osier_roster::Change;
 use osier_session::{Anchor, Mark, ReadMark};
-use osier_sim::{MS, NodeSpec, SEC, World};
+use osier_sim::{Action, MS, NodeSpec, SEC, World};
 use osier_sync::{Message, TimelineId, Unproven};
 
 use super::support::{no_violation, running, start_all, tuned, write};
@@ -244,6 +244,35 @@ fn counts_follow_an_admins_retraction() {
     assert_eq!(proven(&mut world, channel, 3 * SEC)[0].replies, Some(0));
     let shown = world.screen(view);
     assert_eq!((shown.unproven, shown.values.count), (None, 1));
+}
+
+/// `THR-2`, `VAL-18`: both replies have the same sequence number.
+#[test]
+fn a_thread_has_the_replies_from_before_and_after_a_rollback() {
+    let mut world = three_nodes();
+    let question = author(&world, 0).next(b"question");
+    world.preload(ARCHIVE, vec![question.clone()]);
+    start_all(&mut world);
+    write(&mut world, LIGHT, 1);
+    world.run_for(10 * SEC);
+    world.act(&Action::BackUp { node: LIGHT });
+    world.reply((LIGHT, 0), question.hash(), "before");
+    world.run_for(10 * SEC);
+    world.stop(LIGHT);
+    world.stop(ARCHIVE);
+    world.roll_back(LIGHT);
+    world.start(LIGHT);
+    world.reply((LIGHT, 0), question.hash(), "after");
+    world.run_for(SEC);
+    world.start(ARCHIVE);
+    world.run_for(60 * SEC);
+    for node in [ARCHIVE, LIGHT, OTHER] {
+        let thread = world.open_thread(node, 0, question.hash(), 5);
+        assert_eq!(
+            texts(&proven(&mut world, thread, 5 * SEC)),
+            ["before", "after"]
+        );
+    }
 }
 
 /// `VAL-13`: each archive has one reply, and together they have two.
