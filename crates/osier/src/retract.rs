@@ -14,6 +14,14 @@ use crate::{
 /// Retractions in one write, which must fit the space that a full disk has left.
 const BATCH_RECORDS_MAX: usize = 1024;
 
+/// An author's messages and values that are not retracted yet.
+#[derive(Default)]
+struct Standing {
+    hashes: Vec<EntryHash>,
+    /// Those that clear a key. What they have cleared on other devices must not return (`CLO-9`).
+    clears: Vec<Verified<Entry>>,
+}
+
 impl Topic {
     /// Removes a message's items on every node, and returns the hash of the record that does it.
     ///
@@ -111,6 +119,8 @@ impl Topic {
     /// Retracts all messages and values that `author` has written so far, and returns the hashes of the records.
     /// Nostr events stay. If the call is interrupted, another one retracts the rest.
     ///
+    /// `author` is one device, also in a closed space, where a member's id is that of its first device.
+    ///
     /// On the control topic of a space, it does so in every listed topic in which this node may.
     ///
     /// # Errors
@@ -138,14 +148,18 @@ impl Topic {
             found.push(topic.standing_messages(author).await?);
         }
         let mut records = Vec::new();
-        for (topic, targets) in topics.iter().zip(found) {
-            records.extend(topic.publish_retractions(&targets).await?);
+        for (topic, standing) in topics.iter().zip(found) {
+            for clear in &standing.clears {
+                topic
+                    .retract_replaced(topic.replaced_by(clear).await?)
+                    .await?;
+            }
+            records.extend(topic.publish_retractions(&standing.hashes).await?);
         }
         Ok(records)
     }
 
-    /// An author's messages and values that are not retracted yet.
-    async fn standing_messages(&self, author: NodeId) -> Result<Vec<EntryHash>> {
+    async fn standing_messages(&self, author: NodeId) -> Result<Standing> {
         // A node without room cannot get up to date until it has made some.
         if self
             .completion()
@@ -160,7 +174,7 @@ impl Topic {
         }
         let store = self.inner.store()?;
         self.read(move |view| {
-            let mut standing = Vec::new();
+            let mut standing = Standing::default();
             let logged = view.chain(&author, None, usize::MAX).map_err(Error::read)?;
             let set_aside = view
                 .quarantined_chain(&author, Seq::FIRST)
@@ -174,7 +188,10 @@ impl Topic {
                 let has_content = entry.header().kind() == Kind::APPLICATION
                     || is_value(&entry) && !Thread::is_pointer(&entry);
                 if has_content && !store.is_retracted(&entry)? {
-                    standing.push(entry.hash());
+                    standing.hashes.push(entry.hash());
+                    if Label::of(&entry).is_some_and(|label| !label.is_set) {
+                        standing.clears.push(entry);
+                    }
                 }
             }
             Ok(standing)

@@ -14,7 +14,7 @@ mod view;
 use bytes::Bytes;
 use osier_core::{EntryHash, NodeId, SubjectId, ValueDraft};
 use osier_runtime::wall_clock;
-use osier_session::{Mark, Members, stored_entry};
+use osier_session::{Mark, Members, View, stored_entry};
 use osier_sync::Overwrite;
 pub use osier_sync::{Value, Values};
 
@@ -56,23 +56,27 @@ impl Topic {
     /// ```
     ///
     /// # Errors
-    /// If the key is empty or exceeds 256 bytes, the value exceeds 64 KiB, or the [`Subject`] is invalid or
-    /// names no message. Otherwise as for [`Topic::publish`].
+    /// If the key is empty or exceeds 256 bytes, the value exceeds 64 KiB, or the [`Subject`] is invalid, names
+    /// no message, or names one that this node knows to be retracted. Otherwise as for [`Topic::publish`].
     pub async fn set(
         &self,
         subject: impl Into<Subject>,
         key: &str,
         bytes: impl Into<Bytes>,
     ) -> Result<EntryHash> {
-        self.write_value(subject.into(), key, Some(bytes.into()))
-            .await
+        let subject = subject.into();
+        self.require_not_retracted(&subject).await?;
+        self.write_value(subject, key, Some(bytes.into())).await
     }
 
     /// Clears this member's own value for a subject and a key. The earlier values of this node stay in the history,
     /// unless they are [retracted](Topic::retract).
     ///
+    /// Views show it at once. If the member has other devices, the call then asks an archive for their values, which
+    /// takes some seconds if none answers.
+    ///
     /// # Errors
-    /// As [`Topic::set`].
+    /// As [`Topic::set`], except that the message may be retracted.
     pub async fn unset(&self, subject: impl Into<Subject>, key: &str) -> Result<EntryHash> {
         let subject = subject.into();
         let hash = self.write_value(subject.clone(), key, None).await?;
@@ -132,6 +136,26 @@ impl Topic {
             .set_value(self.id(), items, overwrite)
             .await?;
         hashes.first().copied().ok_or(Error::Stopped)
+    }
+
+    /// Every node would erase the value at once (`VAL-5`). Only the store is asked, because a write must work offline.
+    async fn require_not_retracted(&self, subject: &Subject) -> Result<()> {
+        let Some(hash) = subject.message() else {
+            return Ok(());
+        };
+        let is_retracted = move |view: &dyn View| match stored_entry(view, &hash)? {
+            Some(message) => view.is_retracted(&message),
+            None => Ok(false),
+        };
+        if self
+            .read(move |view| is_retracted(view).map_err(Error::read))
+            .await?
+        {
+            return Err(Error::invalid(format!(
+                "the message {hash} was retracted, so it can have no values; publish a new message instead"
+            )));
+        }
+        Ok(())
     }
 
     /// A label names it, so that every node can judge a retraction of the message (`VAL-5`).

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::closed::{Club, has};
 use crate::support::{
     node::{Node, lines},
-    run, wait_until,
+    ok, run, wait_until,
 };
 
 fn set(node: &Node, key: &str, text: &str) {
@@ -58,4 +58,28 @@ fn a_retracted_value_does_not_bring_back_that_of_another_device() {
     until_proven(&phone, &["town"]);
     phone.ok(&["retract", "general", &marks[2]]);
     until_proven(&club.server, &[]);
+}
+
+/// The tablet clears the key offline, and so cannot retract the laptop's value then.
+#[test]
+fn a_cleared_key_stays_cleared_when_its_device_retracts_everything() {
+    let club = Club::found();
+    let laptop = club.admit();
+    let link = laptop.ok(&["space", "device-link", "club"]);
+    let tablet = Node::start();
+    tablet.ok(&["space", "join", link.trim()]);
+    wait_until("the tablet reads the history", || has(&tablet, "first"));
+    let (id, data) = (tablet.id(), tablet.data());
+    let folder = tablet.stop();
+    for key in ["name", "town"] {
+        set(&laptop, key, key);
+    }
+    until_proven(&club.server, &["name", "town"]);
+    ok(&data, &["value", "clear", "general", "profile", "name"]);
+    let tablet = Node::start_in(folder);
+    until_proven(&club.server, &["town"]);
+
+    tablet.ok(&["retract", "general", "--author", &id]);
+    set(&tablet, "status", "back");
+    until_proven(&club.server, &["town", "back"]);
 }

@@ -269,6 +269,24 @@ fn a_mark_with_another_author_is_refused() {
     set(&node, mark, "edit", "new");
 }
 
+/// `VAL-5`: no node would ever show it.
+#[test]
+fn a_value_about_a_retracted_message_is_refused() {
+    let node = Node::start();
+    node.new_topic(TOPIC);
+    let hash = publish(&node, "text");
+    let message = &get(&node, "messages")["messages"][0];
+    node.ok(&["retract", TOPIC, &hash]);
+    for subject in [&hash, message["mark"].as_str().unwrap()] {
+        let (_, error) = fails(
+            &node.data(),
+            &["value", "set", TOPIC, subject, "edit", "new"],
+        );
+        assert!(error.contains("was retracted"), "{error}");
+    }
+    node.ok(&["value", "clear", TOPIC, &hash, "edit"]);
+}
+
 /// `STO-220`: a node scrubs at most once a minute, so only its stop erases the second value. Which task lets go
 /// of the store last is a matter of chance, hence the rounds.
 #[test]

@@ -30,6 +30,15 @@ pub(super) enum Form {
 }
 
 impl Subject {
+    /// `None` for a name.
+    pub(super) fn message(&self) -> Option<EntryHash> {
+        match self.0 {
+            Form::Hash(hash) => Some(hash),
+            Form::Mark(mark) => Some(mark.hash()),
+            Form::Name(_) => None,
+        }
+    }
+
     pub(super) fn id(&self) -> Result<SubjectId> {
         let name = match &self.0 {
             Form::Hash(hash) => return Ok(SubjectId::of_message(*hash)),
