@@ -10,9 +10,14 @@ use crate::{state_code::StateCode, warning::Warning};
 const WAY_BACK: &str =
     "To return, link it from another of your devices, or else ask for an invite.";
 
+/// Stands before [`Warning::Away`], which any stronger claim would contradict.
+const ALL_IN_REACH: &str = "All that can be reached is here.";
+
 pub(crate) fn timeline_text(status: &TimelineStatus) -> String {
     let proven = if status.lost_before.is_some() {
         warning_text(Warning::Lost)
+    } else if !status.away.is_empty() {
+        ALL_IN_REACH
     } else if status.is_topic_complete {
         "The whole history is here."
     } else {
@@ -70,6 +75,8 @@ pub(crate) fn space_text(code: StateCode, warnings: &[Warning]) -> String {
 }
 
 fn history_text(code: StateCode, complete: &str, warnings: &[Warning]) -> String {
+    let is_away = warnings.contains(&Warning::Away);
+    let complete = if is_away { ALL_IN_REACH } else { complete };
     let is_up_to_date = matches!(code, StateCode::Complete | StateCode::Recent);
     // The state has said already that something may be missing.
     let told = warnings
@@ -96,7 +103,7 @@ pub(crate) fn roster_text(roster: &Roster) -> String {
 const fn warning_text(warning: Warning) -> &'static str {
     match warning {
         Warning::Undelivered => {
-            "Some of your messages were not sent, because you lost the right to write here."
+            "Others do not see some of your messages, because you lost the right to write here."
         }
         Warning::Refused => "The server does not take your messages now.",
         Warning::Lost => "Some earlier messages may have been lost with a server.",
