@@ -178,5 +178,5 @@ function joining(ticket: string, { role, useRelay }: JoinOptions): object {
 /** Any other object stays an entry, so that a mistaken one fails instead of being left out. */
 function isOptions(value: unknown): value is PublishOptions {
   if (Object.prototype.toString.call(value) !== "[object Object]") return false;
-  return Object.keys(value as object).every((key) => key === "force" || key === "key");
+  return Object.keys(value as object).every((key) => ["force", "key", "replyTo"].includes(key));
 }

@@ -300,7 +300,7 @@ export interface components {
             /** @description The log position. Present only in order of arrival. */
             position?: string;
             prev?: components["schemas"]["Hex"] | null;
-            /** @description The hash of the message that it replies to. A retraction erases that too. */
+            /** @description The hash of the message that it replies to, unless it has lost its content. */
             reply_to?: components["schemas"]["Hex"];
             /**
              * Format: int64

@@ -137,7 +137,7 @@ export class TopicHandle extends Handle {
   }
 
   /**
-   * Sets this node's own value for a subject and a key, or clears it with null. The subject is a
+   * Sets this person's own value for a subject and a key, or clears it with null. The subject is a
    * message's hash or mark, or a name such as "profile". It resolves like `publish`.
    */
   async set(

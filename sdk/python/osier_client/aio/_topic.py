@@ -86,7 +86,7 @@ class TopicHandle:
     async def set(
         self, subject: str, key: str, content: str | bytes | None, *, force: bool = False
     ) -> Sent:
-        """Sets this node's own value for a subject and a key, or clears it with None.
+        """Sets this person's own value for a subject and a key, or clears it with None.
 
         The subject is a message's hash or mark, or a name such as "profile". It returns like
         `publish`.
