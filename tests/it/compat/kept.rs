@@ -25,7 +25,9 @@ fn compare(before: &Value, now: &Value, at: &str, found: &mut Vec<String>) {
             let bound = |name: &&String| !FREE.contains(&name.as_str());
             for name in before.keys().filter(bound) {
                 let at = format!("{at}/{name}");
-                match now.get(name) {
+                // A status has a `text` for end users, and its former sentence in `details`.
+                let details = now.get("details").filter(|_| name == "text");
+                match now.get(name).map(|value| details.unwrap_or(value)) {
                     Some(now) => compare(&before[name], now, &at, found),
                     None => found.push(format!("{at} is gone")),
                 }

@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::closed::{Club, has};
 use crate::support::{
+    fails,
     node::{Node, lines},
     ok, run, wait_until,
 };
@@ -56,6 +57,11 @@ fn a_retracted_value_does_not_bring_back_that_of_another_device() {
         run(&phone.data(), &["status", "general"]).status.success()
     });
     until_proven(&phone, &["town"]);
+    let (_, error) = fails(
+        &phone.data(),
+        &["retract", "general", "--author", &tablet.id()],
+    );
+    assert!(error.contains("only the newest part"), "{error}");
     phone.ok(&["retract", "general", &marks[2]]);
     until_proven(&club.server, &[]);
 }

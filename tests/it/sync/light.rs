@@ -310,11 +310,6 @@ fn members_spread_over_three_archives_and_lose_nothing_with_one() {
 fn a_local_read_does_not_wait_for_a_silent_archive() {
     let owner = large_owner(&Program::present());
     let member = light_member(&owner);
-    let (_, error) = fails(
-        &member.data(),
-        &["retract", TOPIC, "--author", &member.id()],
-    );
-    assert!(error.contains("only the newest part"), "{error}");
     owner.suspend();
     let page = member.get(&format!("/v1/topics/{TOPIC}/messages?limit=10&local=true"));
     owner.resume();
