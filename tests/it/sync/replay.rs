@@ -21,10 +21,11 @@ fn a_replay_only_join_is_from_a_floor_until_an_archive_appears() {
     let replay = Node::start_with(Folder::new(), &[("OSIER_LIMITS_REPLAY_ENTRIES", "100")]);
     replay.join_as(&ticket, "replay");
     replay.watch("news").until_synced();
+    // It keeps its oldest millisecond whole (`STO-221`).
     replay.until_status("news", |status| {
         status["entries"]
             .as_u64()
-            .is_some_and(|held| held <= u64::from(KEPT) + 1)
+            .is_some_and(|held| held <= 2 * u64::from(KEPT))
     });
     let through_replay = replay.ticket("news");
     let archive_folder = archive.kill();
