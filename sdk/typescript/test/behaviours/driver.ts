@@ -51,7 +51,7 @@ export function drive(
 class Recorder {
   readonly #replay: Sdk.Replay;
   readonly #seen: string[] = [];
-  readonly #statuses: { complete: boolean; text: string }[] = [];
+  readonly #statuses: Omit<Sdk.ReplayStatus, "error">[] = [];
 
   constructor(topic: Sdk.TopicHandle, failAt: string | undefined) {
     const receive = async ({ bytes }: Sdk.ReplayMessage): Promise<void> => {
@@ -62,7 +62,7 @@ class Recorder {
       this.#seen.push(text);
     };
     this.#replay = topic.replay(receive, {
-      onStatus: ({ complete, text }) => this.#statuses.push({ complete, text }),
+      onStatus: ({ error: _, ...status }) => this.#statuses.push(status),
     });
     // The case asks for the outcome later.
     this.#replay.complete.catch(() => {});

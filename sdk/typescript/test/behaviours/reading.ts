@@ -27,8 +27,8 @@ export const READING: Cases = {
       return (await replay.seen()).includes("live") && (await replay.status()).complete;
     });
     assert.deepEqual(await replay.seen(), [...numbers(1, 300), "slow", "live"]);
-    const statuses: { complete: boolean; text: string }[] = await replay.statuses();
-    assert(statuses.some(({ complete, text }) => !complete && text.startsWith("reconnecting")));
+    const statuses: { complete: boolean; code: string }[] = await replay.statuses();
+    assert(statuses.some(({ complete, code }) => !complete && code === "disconnected"));
     assert.deepEqual(await empty.seen(), []);
   },
 
