@@ -64,6 +64,14 @@ impl Departures {
         }
     }
 
+    /// An archive meets the disk that `archive` had at `signed`. If that has gone meanwhile, it was watched until then.
+    pub(crate) fn met_disk(&mut self, archive: NodeIndex, signed: Time) {
+        let mut disks = self.replaced_disks.iter_mut();
+        if let Some(disk) = disks.find(|disk| disk.node == archive && disk.at > signed) {
+            disk.is_accounted_for = true;
+        }
+    }
+
     pub(crate) fn lost_link(&mut self, observer: Observer, archive: NodeIndex) {
         let knowledge = self.knowledge.entry((observer, archive)).or_default();
         knowledge.knows_departure |= knowledge.is_watching;
@@ -296,6 +304,18 @@ mod tests {
         let disks = departures.replaced_disks();
         assert_eq!(disks[0].witnesses, [2, 3]);
         assert_eq!(disks[1].witnesses, [3]);
+    }
+
+    #[test]
+    fn a_handshake_that_outlives_its_disk_accounts_for_that_disk_alone() {
+        let mut departures = Departures::default();
+        for at in [10, 20, 30] {
+            departures.disk_replaced(1, at, &[0], Vec::new());
+        }
+        departures.met_disk(1, 15);
+        let disks = departures.replaced_disks().iter();
+        let accounted: Vec<bool> = disks.map(|disk| disk.is_accounted_for).collect();
+        assert_eq!(accounted, [false, true, false]);
     }
 
     #[test]

@@ -174,6 +174,9 @@ impl World {
         };
         let observer = (index, known.topic);
         self.checks.departures.met(observer, archive, self.now);
+        if self.witnesses_disks(index) {
+            self.checks.departures.met_disk(archive, known.signed_at);
+        }
         // The link can close before the session's events are through.
         let state = self.topic_state(index, known.topic);
         let mut providers = state.iter().flat_map(|state| &state.providers);

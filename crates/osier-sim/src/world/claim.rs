@@ -216,7 +216,7 @@ impl World {
     /// Records who can tell what became of a disk that is wiped or restored.
     pub(super) fn disk_replaced(&mut self, index: NodeIndex) {
         let mut archives = self.others(index);
-        archives.retain(|other| self.nodes[*other].spec.role == Role::Archive || *other == 0);
+        archives.retain(|other| self.witnesses_disks(*other));
         let mut witnesses = archives.clone();
         witnesses.retain(|witness| {
             let mut topics = 0..self.topics.len();
@@ -225,6 +225,11 @@ impl World {
         self.checks.wiped(index);
         let departures = &mut self.checks.departures;
         departures.disk_replaced(index, self.now, &archives, witnesses);
+    }
+
+    /// Whether it is an archive or the owner, whose word on another's disk counts.
+    pub(super) fn witnesses_disks(&self, node: NodeIndex) -> bool {
+        self.nodes[node].spec.role == Role::Archive || node == 0
     }
 
     /// Whether `witness` is a complete archive that knows where `archive` is, and is trusted by all.
