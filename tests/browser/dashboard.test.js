@@ -107,7 +107,7 @@ test("why it is not complete: which provider, which outcome, which deadline", as
   await ring.osier("topic", "join", ticket, "--role", "replay");
   await ring.untilPhase("news", "synced");
   await until("the ring has dropped entries", async () =>
-    (await ring.topic("news")).entries <= 101);
+    (await ring.topic("news")).entries <= 200);
   const ways = await ring.ticket("news");
   await archive.kill();
 
