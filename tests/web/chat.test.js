@@ -12,6 +12,7 @@ import { Osier } from "../../sdk/typescript/dist/index.js";
 import { Archive, binary } from "./support/archive.js";
 import { visitor } from "./support/browser.js";
 import {
+  follow,
   openChat,
   pending,
   pressInMembers,
@@ -78,7 +79,7 @@ async function press(page, name) {
 }
 
 async function assertRefused(page, link, reason) {
-  await page.goto(link);
+  await follow(page, link);
   await page.locator("#status[data-state=failed]", { hasText: reason }).waitFor();
 }
 
@@ -222,7 +223,6 @@ test("the chat", LIMIT, async (t) => {
 
   await t.test("a link that admits nobody says why", async () => {
     const page = await one.context().newPage();
-    await assertRefused(page, `${site.origin}/`, /needs an invite/);
     await assertRefused(page, `${site.origin}/#nonsense`, /Cannot join: .*(ticket|link)/);
     await assertRefused(page, elsewhere(ownerLink), /the link is used up/);
     await page.close();
@@ -269,7 +269,8 @@ test("the chat", LIMIT, async (t) => {
   });
 
   await t.test("the recovery link stays until the member has saved it", async () => {
-    assert.match(await takeLink(two, "Save your recovery link", "I have saved it"), /#./);
+    const link = await takeLink(two, "Save your recovery link", "I have saved it");
+    assert.match(link, /^\w+$/, "it is no address");
     await until("it is erased", async () => !(await takeLink(two, "Save your recovery link")));
   });
 
@@ -285,7 +286,7 @@ test("the chat", LIMIT, async (t) => {
     assert(!(await two.isVisible("#text")));
 
     await say(one, "while you were out");
-    await two.goto(await takeLink(one, "Invite somebody"));
+    await follow(two, await takeLink(one, "Invite somebody"));
     await two.getByText("while you were out").waitFor();
     await untilStatus(two, "proven");
     assert.equal(await two.textContent("#notice"), "");
@@ -305,6 +306,97 @@ test("the chat", LIMIT, async (t) => {
     const { members, invites } = await (await servedSpace(t, data)).roster();
     assert.equal(members.length, 2);
     assert.equal(invites.length, 1);
+  });
+});
+
+test("the chat on a phone", LIMIT, async (t) => {
+  const { node } = await Archive.of(t, 0);
+  const club = await node.createSpace("club", { closed: true });
+  const general = await club.createTopic("general");
+  for (const name of ["ideas", "random"]) await club.createTopic(name);
+  const question = await general.publish("Monday or Friday?");
+  const phone = await visitor(t, { viewport: { width: 360, height: 640 } });
+  await phone.grantPermissions(["clipboard-read", "clipboard-write"]);
+  const page = await phone.newPage();
+  const members = async () => (await club.roster()).members;
+
+  await t.test("a link waits for a person, and can be used afterwards", async () => {
+    const link = `${site.origin}/#${await club.invite({ uses: 1 })}`;
+    await page.goto(link);
+    await page.getByText("Join this chat?").waitFor();
+    await assertAccessible(page);
+    await page.getByRole("link", { name: "Not now" }).click();
+    await page.getByLabel("Paste your invite").waitFor();
+    assert.equal((await members()).length, 1);
+
+    await follow(page, link);
+    await untilLast(page, "Monday or Friday?");
+    assert.equal((await members()).length, 2);
+  });
+
+  await t.test("a newcomer is asked for a name, and sees each channel whole", async () => {
+    await page.getByRole("textbox", { name: "Your name" }).fill("Newcomer");
+    await assertAccessible(page);
+    await page.getByRole("button", { name: "Save", exact: true }).click();
+    await page.locator("#introduce").waitFor({ state: "hidden" });
+    assert.equal(await page.textContent("#me b"), "Newcomer");
+    const { x, width } = await page.getByRole("button", { name: "random" }).boundingBox();
+    assert(x + width <= 360);
+  });
+
+  await t.test("both forms of an emoji count together", async () => {
+    await general.set(question.hash, "reaction/\u2764", "1");
+    await press(page, "❤️ 1");
+    await last(page).getByRole("button", { name: "❤️ 2", pressed: true }).waitFor();
+  });
+
+  await t.test("a thread has its message, its replies and its own draft", async () => {
+    await page.fill("#text", "for the channel");
+    await press(page, "Reply");
+    await page.locator("#thread", { hasText: "Monday or Friday?" }).waitFor();
+    assert.equal(await page.inputValue("#text"), "");
+    await say(page, "Friday");
+    await general.publish("about something else");
+    await general.publish("agreed", { replyTo: question.hash });
+    await untilLast(page, "agreed");
+    assert.deepEqual(await texts(page), ["Friday", "agreed"]);
+    await assertAccessible(page);
+
+    await page.getByRole("button", { name: "Back to the channel" }).click();
+    assert.equal(await page.inputValue("#text"), "for the channel");
+    await page.getByRole("button", { name: "2 replies" }).click();
+    await general.retract(question.hash);
+    await page.locator("#thread", { hasText: "This message was retracted." }).waitFor();
+  });
+
+  await t.test("a private draft goes nowhere else when its channel is closed", async () => {
+    const { id } = (await members()).find(({ role }) => role === "member");
+    await club.createTopic("staff", { readers: [id] });
+    await page.getByRole("button", { name: "staff" }).click();
+    await untilStatus(page, "proven");
+    await page.fill("#text", "private");
+    await club.removeReader("staff", id);
+    await page.locator("#status", { hasText: "no longer read" }).waitFor();
+    assert(await page.isDisabled("#text"));
+    await page.getByRole("button", { name: "ideas" }).click();
+    assert.equal(await page.inputValue("#text"), "");
+  });
+
+  await t.test("a copied recovery link brings the member back, and is in no address", async (t) => {
+    await pressInMembers(page, "Save your recovery link");
+    await page.getByRole("button", { name: "Copy" }).click();
+    await page.getByRole("button", { name: "Copied" }).waitFor();
+    const link = await page.evaluate(() => navigator.clipboard.readText());
+
+    const replacement = await phone.newPage();
+    const visited = [];
+    replacement.on("framenavigated", (frame) => visited.push(frame.url()));
+    await replacement.goto((await WebServer.of(t)).origin);
+    await replacement.getByLabel("Paste your invite").fill(link);
+    await replacement.getByRole("button", { name: "Join" }).click();
+    await replacement.locator("#me b", { hasText: "Newcomer" }).waitFor({ state: "attached" });
+    assert(!(await replacement.isVisible("#introduce")));
+    assert(visited.every((address) => !address.includes(link)));
   });
 });
 

@@ -14,10 +14,11 @@ const VISITS = 9;
 /** A browser that has just been launched is still busy with itself. */
 const SETTLE_MS = 2000;
 
-/** Runs in the page. The time counts from the start of the navigation, and includes the paint. */
+/** Runs in the page, and agrees to join at once. The time counts from the start of the navigation, and includes the paint. */
 function watchStatus() {
   globalThis.provenAt = new Promise((resolve) => {
     new MutationObserver((_, observer) => {
+      document.querySelector("#join:not([hidden])")?.requestSubmit();
       if (!document.querySelector("#status[data-state=proven]")) return;
       observer.disconnect();
       requestAnimationFrame(() => setTimeout(() => resolve(performance.now())));

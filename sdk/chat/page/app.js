@@ -1,29 +1,37 @@
 // Opens the node, shows the space, and switches between its channels.
 
 import { Osier } from "osier-client";
+import { showComposer } from "./composer.js";
 import { find, showProblem, showStatus } from "./dom.js";
 import { showHistory } from "./history.js";
 import { openSpace } from "./join.js";
 import { offerLinks } from "./links.js";
 import { showMembers } from "./members.js";
 import { showAuthor, showNames } from "./names.js";
+import { showParent } from "./thread.js";
 import { showTyping } from "./typing.js";
 import { markRead, showBadges } from "./unread.js";
 
 /** @import { NodeState, SpaceHandle, TopicHandle } from "osier-client" */
 
-const composer = find("#composer", HTMLFormElement);
-const input = find("#text", HTMLTextAreaElement);
+/**
+ * A channel or one of its threads, while it is on the screen.
+ * @typedef {object} Conversation
+ * @property {TopicHandle} topic
+ * @property {string | undefined} thread The hash of the message that it replies to.
+ * @property {string} me
+ * @property {AbortSignal} signal Fires when another takes its place.
+ * @property {(thread: string | undefined) => void} open Shows a thread of this channel, or the channel.
+ */
 
 /** @type {Map<string, HTMLButtonElement>} */
 const buttons = new Map();
 
-/** @type {{ topic: TopicHandle, leave: AbortController } | undefined} */
+/** @type {{ topic: TopicHandle, thread: string | undefined, leave: AbortController } | undefined} */
 let current;
 
 let drawBadges = () => {};
 
-let hasAskedToPersist = false;
 let hasFailed = false;
 
 addEventListener("hashchange", () => location.reload());
@@ -55,8 +63,8 @@ async function main() {
 
 /** @param {NodeState} state */
 function onState({ running, text }) {
-  // Once a channel is open, its timeline says what is known.
-  if (current || hasFailed) return;
+  // Once there are channels, a timeline says what is known.
+  if (buttons.size > 0 || hasFailed || !find("#join", HTMLElement).hidden) return;
   showStatus("loading", running ? "Asking an archive for the channels." : text);
 }
 
@@ -69,6 +77,8 @@ function listChannels(space, me) {
   const isListed = (/** @type {TopicHandle} */ { id, name }) =>
     buttons.get(id)?.textContent === name;
   const isSame = topics.length === buttons.size && topics.every(isListed);
+  const isClosed = current !== undefined && !topics.some(({ id }) => id === current?.topic.id);
+  if (isClosed) closeChannel();
   // The list is also empty for a member who has been removed.
   if (topics.length === 0) showStatus("unproven", "There is no channel that you can read.");
   if (isSame) return;
@@ -82,62 +92,41 @@ function listChannels(space, me) {
   }
   find("#channels", HTMLElement).replaceChildren(...buttons.values());
   const shown = topics.find(({ id }) => id === sessionStorage.getItem("channel")) ?? topics[0];
-  if (shown) openChannel(shown, me);
+  if (shown && !isClosed) openChannel(shown, me, current?.thread);
 }
 
 /**
  * @param {TopicHandle} topic
  * @param {string} me
+ * @param {string} [thread]
  */
-function openChannel(topic, me) {
+function openChannel(topic, me, thread) {
   for (const [id, button] of buttons) button.ariaCurrent = String(id === topic.id);
   drawBadges();
   find("#channel", HTMLElement).textContent = `# ${topic.name}`;
-  input.placeholder = `Message #${topic.name}`;
-  if (current?.topic.id === topic.id) return;
+  const placeholder = thread ? `Reply in #${topic.name}` : `Message #${topic.name}`;
+  find("#text", HTMLTextAreaElement).placeholder = placeholder;
+  if (current?.topic.id === topic.id && current.thread === thread) return;
   current?.leave.abort();
-  current = { topic, leave: new AbortController() };
+  current = { topic, thread, leave: new AbortController() };
   sessionStorage.setItem("channel", topic.id);
-  input.disabled = false;
-  // On a phone, this would open the keyboard over the messages.
-  if (matchMedia("(hover: hover)").matches) input.focus();
 
-  const timeline = topic.timeline({ newest: 50, values: true });
   const { signal } = current.leave;
+  /** @type {Conversation} */
+  const conversation = { topic, thread, me, signal, open: (hash) => openChannel(topic, me, hash) };
+  const timeline = topic.timeline({ newest: 50, values: true, ...(thread && { thread }) });
   signal.addEventListener("abort", () => timeline.close());
-  showHistory(topic, timeline, me, signal);
-  markRead(topic, timeline, signal);
+  showComposer(topic, thread, signal);
+  showHistory(conversation, timeline);
   showTyping(topic, timeline, me, signal).catch(showProblem);
+  // The reader of a thread has not seen the rest of the channel.
+  if (thread) showParent(conversation, thread);
+  else markRead(topic, timeline, signal);
 }
 
-input.addEventListener("keydown", (event) => {
-  if (event.key !== "Enter" || event.shiftKey || event.isComposing) return;
-  event.preventDefault();
-  composer.requestSubmit();
-});
-
-composer.addEventListener("submit", async (event) => {
-  event.preventDefault();
-  const text = input.value.trim();
-  if (!text || !current) return;
-  input.value = "";
-  showProblem("");
-  const history = find("#history", HTMLElement);
-  history.scrollTop = history.scrollHeight;
-  try {
-    // This resolves once the message is on this browser's disk, with or without a network.
-    await current.topic.publish(text);
-    askToPersist();
-  } catch (error) {
-    // The text returns to the box, and its author decides whether to send it again.
-    input.value = `${text}\n${input.value}`.trim();
-    showProblem(error);
-  }
-});
-
-/** Some browsers put the question to the user, so it waits until there is something to lose. */
-function askToPersist() {
-  if (hasAskedToPersist) return;
-  hasAskedToPersist = true;
-  navigator.storage.persist?.().catch(showProblem);
+/** No other channel takes its place, because the person may be in the middle of a sentence. */
+function closeChannel() {
+  current?.leave.abort();
+  current = undefined;
+  showStatus("unproven", "This channel is gone, or you can no longer read it.");
 }

@@ -1,9 +1,10 @@
-// Shows a channel's timeline, and extends it when the reader scrolls back.
+// Shows the timeline of a channel or a thread, and extends it when the reader scrolls back.
 
 import { find, showProblem, showStatus } from "./dom.js";
 import { createRow } from "./message.js";
 
-/** @import { Timeline, TimelineMessage, TimelineStatus, TopicHandle } from "osier-client" */
+/** @import { Timeline, TimelineMessage, TimelineStatus } from "osier-client" */
+/** @import { Conversation } from "./app.js" */
 
 const scroller = find("#history", HTMLElement);
 const list = find("#messages", HTMLOListElement);
@@ -29,17 +30,20 @@ new ResizeObserver(() => {
 }).observe(scroller);
 
 /**
- * @param {TopicHandle} topic
+ * @param {Conversation} conversation
  * @param {Timeline} timeline
- * @param {string} me
- * @param {AbortSignal} signal
  */
-export function showHistory(topic, timeline, me, signal) {
+export function showHistory(conversation, timeline) {
+  const { topic, thread, signal } = conversation;
   /** @type {WeakMap<TimelineMessage, HTMLElement>} */
   const rows = new WeakMap();
   let isPaging = false;
   let showsFuture = false;
-  list.replaceChildren();
+  signal.addEventListener("abort", () => {
+    list.replaceChildren();
+    find("#start", HTMLElement).textContent = "";
+    fold.hidden = true;
+  });
   scroller.addEventListener("scroll", page, { signal });
   fold.onclick = () => {
     showsFuture = !showsFuture;
@@ -53,7 +57,7 @@ export function showHistory(topic, timeline, me, signal) {
     const present = messages.filter((message) => !message.future);
     const shown = showsFuture ? messages : present;
     keepingPlace(() => {
-      showKnowledge(status, topic.name);
+      showKnowledge(status, thread ? "this thread" : `#${topic.name}`);
       showRows(shown.map((message, index) => rowOf(message, shown[index - 1])));
       showFold(messages.length - present.length, status.has_newer, showsFuture);
     });
@@ -66,7 +70,7 @@ export function showHistory(topic, timeline, me, signal) {
    * @param {TimelineMessage | undefined} before
    */
   function rowOf(message, before) {
-    const row = rows.get(message) ?? createRow(topic, message, me);
+    const row = rows.get(message) ?? createRow(conversation, message);
     rows.set(message, row);
     const isNewDay = !before || dayOf(before) !== dayOf(message);
     const isSameMember = before !== undefined && before.person === message.person;
@@ -99,17 +103,17 @@ export function showHistory(topic, timeline, me, signal) {
 
 /**
  * @param {TimelineStatus} status
- * @param {string} channel
+ * @param {string} name
  */
-function showKnowledge({ proven, loading, has_older, lost_before, text }, channel) {
+function showKnowledge({ proven, loading, has_older, lost_before, text }, name) {
   if (proven) showStatus("proven", text);
   else showStatus(loading ? "loading" : "unproven", text);
   // Only a proven window shows where the channel begins.
   let start = "There may be earlier messages.";
   if (loading) start = "Loading messages…";
   else if (proven && has_older) start = "Earlier messages…";
-  else if (proven && lost_before) start = `Nothing earlier is left of #${channel}.`;
-  else if (proven) start = `This is the beginning of #${channel}.`;
+  else if (proven && lost_before) start = `Nothing earlier is left of ${name}.`;
+  else if (proven) start = `This is the beginning of ${name}.`;
   find("#start", HTMLElement).textContent = start;
   find("#loss", HTMLElement).textContent = lost_before ? describeLoss(lost_before) : "";
 }

@@ -1,7 +1,7 @@
-// Opens the space that the page's link names. Without a link, it opens the last closed space.
+// Joins by the page's link, once the person has agreed. Without a link, it opens the last closed space.
 
 import { OsierError } from "osier-client";
-import { showProblem, showStatus } from "./dom.js";
+import { find, showProblem, showStatus } from "./dom.js";
 
 /** @import { Osier } from "osier-client" */
 
@@ -13,22 +13,50 @@ const RETRIED = ["no_list", "sequencer_unreachable", "unanswered"];
  * @param {Osier} node
  */
 export async function openSpace(node) {
-  const link = location.hash.slice(1);
-  const id = localStorage.getItem(keyOf(node, link));
+  const offered = location.hash.slice(1);
+  const id = localStorage.getItem(keyOf(node, offered));
   if (id) return node.space(id);
-  if (!link) throw new Error("This page needs an invite, your recovery link or a ticket.");
 
+  const link = await askToJoin(offered);
   const membership = await currentMembership(node);
   const space = await join(node, link);
   if (!(await space.status()).closed) {
     localStorage.setItem(keyOf(node, link), space.id);
+    history.replaceState(null, "", `#${link}`);
     return space;
   }
-  if (membership === space.id) showProblem("The link was not used: this browser is a member.");
+  if (membership === space.id) {
+    showProblem(
+      "The link was not used: this browser is a member already. " +
+        "To be somebody else here, clear this site's data, and open the link again.",
+    );
+  }
   // The link is a secret, so it must not stay in the address bar, from where people copy it.
   localStorage.setItem(keyOf(node, ""), space.id);
   history.replaceState(null, "", location.pathname);
   return space;
+}
+
+/**
+ * Mail scanners open links and run their scripts, so only a person's click may use one up.
+ * @param {string} offered The page's link. Without one, the person pastes it.
+ */
+async function askToJoin(offered) {
+  const form = find("#join", HTMLFormElement);
+  const pasted = find("input", HTMLInputElement, form);
+  pasted.value = offered;
+  find("label", HTMLElement, form).hidden = offered !== "";
+  find("a", HTMLElement, form).hidden = offered === "";
+  showStatus("unproven", "Nothing is joined until you say so.");
+  form.hidden = false;
+  await new Promise((resolve) => {
+    form.onsubmit = (event) => resolve(event.preventDefault());
+  });
+  const link = pasted.value.trim().replace(/^.*#/, "");
+  form.reset();
+  form.hidden = true;
+  showStatus("loading", "Joining.");
+  return link;
 }
 
 /**

@@ -6,6 +6,7 @@ import { find, showProblem } from "./dom.js";
 
 const dialog = find("#link", HTMLDialogElement);
 const address = find("input", HTMLInputElement, dialog);
+const copy = find("#copy", HTMLButtonElement);
 const saved = find("#saved", HTMLButtonElement);
 
 /** Tells `saveRecoveryLink` that the person has not saved the link, so that the node keeps it. */
@@ -13,26 +14,44 @@ const NOT_SAVED = new Error("the recovery link was not saved");
 
 address.onfocus = () => address.select();
 
+copy.onclick = async () => {
+  try {
+    await navigator.clipboard.writeText(address.value);
+    copy.textContent = "Copied";
+  } catch {
+    // A browser may deny the page its clipboard, but not the person.
+    address.focus();
+    copy.textContent = "Copy it by hand";
+  }
+};
+
 /** @param {SpaceHandle} space */
 export function offerLinks(space) {
   onClick("#invite", async () => {
     const link = await space.invite({ uses: 1, expiresIn: "7d" });
-    await show("Invite", "Send this link privately. It admits one person, within a week.", link);
+    const advice = "Send this link privately. It admits one person, within a week.";
+    await show("Invite", advice, asAddress(link));
   });
   onClick("#add-device", async () => {
     const advice = "Open this link on your other device. It works once, within ten minutes.";
-    await show("Link another device", advice, await space.deviceLink());
+    await show("Link another device", advice, asAddress(await space.deviceLink()));
   });
   onClick("#recovery", async () => {
     const title = "Recovery link";
     const advice =
-      "This link brings you back if you lose all your devices. Whoever has it can act as you. " +
-      "Keep it outside this browser, which erases it once you have saved it.";
+      "If you lose all your devices, paste this on the chat's first page. Whoever has it can act " +
+      "as you. Keep it outside this browser, which erases it once you have saved it.";
     const hasLink = await space.saveRecoveryLink(async (link) => {
+      // It stays valid, so it is no address: that would end up in a browser's history.
       if (!(await show(title, advice, link, { asksToSave: true }))) throw NOT_SAVED;
     });
     if (!hasLink) await show(title, "Only your first device has this link, until you save it.");
   });
+}
+
+/** @param {string} link */
+function asAddress(link) {
+  return `${location.origin}${location.pathname}#${link}`;
 }
 
 /**
@@ -62,8 +81,9 @@ async function show(title, advice, link, { asksToSave = false } = {}) {
   if (dialog.open) throw new Error("Another link is open. Close it, and try again.");
   find("h3", HTMLElement, dialog).textContent = title;
   find("p", HTMLElement, dialog).textContent = advice;
-  address.hidden = !link;
-  address.value = link ? `${location.origin}${location.pathname}#${link}` : "";
+  address.hidden = copy.hidden = !link;
+  address.value = link ?? "";
+  copy.textContent = "Copy";
   saved.hidden = !asksToSave;
   dialog.returnValue = "";
   dialog.showModal();

@@ -1,25 +1,25 @@
-// One message, with its edit and its reactions. Both are values whose subject is the message.
+// One message, with its edit, its reactions and the way to its thread.
 
 import { find, showProblem } from "./dom.js";
 import { showAuthor } from "./names.js";
 
 /** @import { TimelineMessage, TopicHandle } from "osier-client" */
+/** @import { Conversation } from "./app.js" */
 
 const template = find("#message", HTMLTemplateElement);
 
 /** A member can set any key, so only these are shown. */
 const REACTIONS = ["👍", "❤️", "😂"];
-const NOBODY = { count: 0, own: false };
 
 const DAY = new Intl.DateTimeFormat(undefined, { dateStyle: "full" });
 const TIME = new Intl.DateTimeFormat(undefined, { timeStyle: "short" });
 
 /**
- * @param {TopicHandle} topic
+ * @param {Conversation} conversation
  * @param {TimelineMessage} message
- * @param {string} me
  */
-export function createRow(topic, message, me) {
+export function createRow(conversation, message) {
+  const { topic, me } = conversation;
   const { hash, person, time_ms, removed, pending, undelivered, values = [] } = message;
   // Anybody can set the key `edit`, and only that of the message's writer counts.
   const edit = values.find((value) => value.key === "edit" && value.person === person);
@@ -41,6 +41,7 @@ export function createRow(topic, message, me) {
   find(".undelivered", HTMLElement, row).hidden = !isUndelivered;
   find(".actions", HTMLElement, row).hidden = removed !== null;
   showReactions(row, topic, message);
+  showWaysToThread(row, conversation, message);
 
   const change = find(".edit", HTMLButtonElement, row);
   const retract = find(".retract", HTMLButtonElement, row);
@@ -63,17 +64,45 @@ function showReactions(row, topic, { mark, reactions = [] }) {
   const shown = find(".reactions", HTMLElement, row);
   const offered = [];
   for (const emoji of REACTIONS) {
-    const key = `reaction/${emoji}`;
-    const { count, own: isMine } = reactions.find(({ name }) => name === emoji) ?? NOBODY;
+    const forms = reactions.filter(({ name }) => bare(name) === bare(emoji));
+    const count = forms.reduce((sum, form) => sum + form.count, 0);
+    const mine = forms.filter(({ own }) => own);
     const button = document.createElement("button");
-    button.name = key;
-    button.ariaPressed = String(isMine);
-    button.onclick = () => topic.set(mark, key, isMine ? null : "").catch(showProblem);
+    button.name = `reaction/${emoji}`;
+    button.ariaPressed = String(mine.length > 0);
+    button.onclick = () => {
+      if (mine.length === 0) topic.set(mark, `reaction/${emoji}`, "").catch(showProblem);
+      for (const { name } of mine) topic.set(mark, `reaction/${name}`, null).catch(showProblem);
+    };
     button.textContent = count === 0 ? emoji : `${emoji} ${count}`;
     if (count === 0) offered.push(button);
     else shown.append(button);
   }
   find(".actions", HTMLElement, row).prepend(...offered);
+}
+
+/**
+ * Other apps write an emoji with or without its variation selector.
+ * @param {string} emoji
+ */
+function bare(emoji) {
+  return emoji.replaceAll("\uFE0F", "");
+}
+
+/**
+ * Threads have one level, so a reply leads to the thread that it is in.
+ * @param {HTMLElement} row
+ * @param {Conversation} conversation
+ * @param {TimelineMessage} message
+ */
+function showWaysToThread(row, { thread, open }, { hash, reply_to, replies }) {
+  const reply = find(".reply", HTMLButtonElement, row);
+  const summary = find(".replies", HTMLButtonElement, row);
+  reply.hidden = thread !== undefined;
+  summary.hidden = thread !== undefined || !(reply_to || replies);
+  const count = replies === 1 ? "1 reply" : `${replies} replies`;
+  summary.textContent = reply_to ? "In a thread" : count;
+  reply.onclick = summary.onclick = () => open(reply_to ?? hash);
 }
 
 /** @param {TimelineMessage} message */

@@ -6,6 +6,8 @@ import { find, shortId, showProblem } from "./dom.js";
 
 const NAME_CHARS_MAX = 32;
 
+const GRAPHEMES = new Intl.Segmenter();
+
 /** @type {Map<string, string>} */
 const names = new Map();
 
@@ -24,7 +26,8 @@ export function nameOf(id) {
 export function showAuthor(element, id) {
   element.dataset.author = id;
   element.style.setProperty("--hue", String(Number.parseInt(id.slice(0, 4), 16) % 360));
-  find(".avatar", HTMLElement, element).textContent = id.slice(0, 2);
+  const [initial] = GRAPHEMES.segment(names.get(id) ?? "");
+  find(".avatar", HTMLElement, element).textContent = initial?.segment ?? id.slice(0, 2);
   const label = find("b", HTMLElement, element);
   label.textContent = nameOf(id);
   // Anybody can take any name.
@@ -68,20 +71,29 @@ async function countProfiles(topic) {
 export async function showNames(space, me) {
   const topic = await topicWithProfiles(space);
   if (!topic) return;
-  topic.values("profile").subscribe(({ values }) => {
+  const question = find("#introduce", HTMLFormElement);
+  topic.values("profile").subscribe(({ values, status }) => {
     names.clear();
     for (const value of values) {
       if (value.key !== "name" || !value.text) continue;
       names.set(value.person, [...value.text].slice(0, NAME_CHARS_MAX).join(""));
     }
+    // Until the view is proven, the member may have a name from another device.
+    if (names.has(me) || status.proven) question.hidden = names.has(me);
     for (const element of document.querySelectorAll("[data-author]")) {
       if (element instanceof HTMLElement) showAuthor(element, element.dataset.author ?? "");
     }
   });
+  /** @param {string} name */
+  const setName = (name) => topic.set("profile", "name", name.trim() || null).catch(showProblem);
+  question.onsubmit = (event) => {
+    event.preventDefault();
+    void setName(find("input", HTMLInputElement, question).value);
+  };
   const rename = find("#rename", HTMLButtonElement);
   rename.hidden = false;
   rename.onclick = () => {
     const name = prompt("Your name", names.get(me) ?? "");
-    if (name !== null) topic.set("profile", "name", name.trim() || null).catch(showProblem);
+    if (name !== null) void setName(name);
   };
 }

@@ -10,9 +10,21 @@ import { until } from "./wait.js";
  */
 export async function openChat(browser, link) {
   const page = await browser.newPage();
-  await page.goto(link);
+  await follow(page, link);
   await untilStatus(page, "proven");
   return page;
+}
+
+/**
+ * Opens a link that the browser has not used yet, and agrees to it.
+ * @param {Page} page
+ * @param {string} link
+ */
+export async function follow(page, link) {
+  // Another fragment alone would have the page reload itself, at a moment that a test cannot await.
+  await page.goto("about:blank");
+  await page.goto(link);
+  await page.getByRole("button", { name: "Join" }).click();
 }
 
 /**

@@ -1,0 +1,70 @@
+// The text box. A draft belongs to its channel or thread, so that it is never sent to another.
+
+import { find, showProblem } from "./dom.js";
+
+/** @import { TopicHandle } from "osier-client" */
+
+const form = find("#composer", HTMLFormElement);
+const input = find("#text", HTMLTextAreaElement);
+
+/** @type {Map<string, string>} Those that are not in the box. */
+const drafts = new Map();
+
+/** @type {string | undefined} Whose draft is in the box. */
+let shown;
+
+let hasAskedToPersist = false;
+
+input.addEventListener("keydown", (event) => {
+  if (event.key !== "Enter" || event.shiftKey || event.isComposing) return;
+  event.preventDefault();
+  form.requestSubmit();
+});
+form.addEventListener("submit", (event) => event.preventDefault());
+
+/**
+ * @param {TopicHandle} topic
+ * @param {string | undefined} thread The hash of the message to reply to.
+ * @param {AbortSignal} signal
+ */
+export function showComposer(topic, thread, signal) {
+  const key = `${topic.id} ${thread}`;
+  shown = key;
+  input.value = drafts.get(key) ?? "";
+  input.disabled = false;
+  // On a phone, this would open the keyboard over the messages.
+  if (matchMedia("(hover: hover)").matches) input.focus();
+  form.addEventListener("submit", send, { signal });
+  signal.addEventListener("abort", () => {
+    drafts.set(key, input.value);
+    shown = undefined;
+    input.value = "";
+    input.disabled = true;
+  });
+
+  async function send() {
+    const text = input.value.trim();
+    if (!text) return;
+    input.value = "";
+    showProblem("");
+    const history = find("#history", HTMLElement);
+    history.scrollTop = history.scrollHeight;
+    try {
+      // This resolves once the message is on this browser's disk, with or without a network.
+      await topic.publish(text, thread ? { replyTo: thread } : {});
+      askToPersist();
+    } catch (error) {
+      // The text returns to its draft, and its author decides whether to send it again.
+      if (shown === key) input.value = `${text}\n${input.value}`.trim();
+      else drafts.set(key, `${text}\n${drafts.get(key)}`.trim());
+      showProblem(error);
+    }
+  }
+}
+
+/** Some browsers put the question to the user, so it waits until there is something to lose. */
+function askToPersist() {
+  if (hasAskedToPersist) return;
+  hasAskedToPersist = true;
+  navigator.storage.persist?.().catch(showProblem);
+}
