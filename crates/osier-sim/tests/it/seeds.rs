@@ -36,7 +36,7 @@ fn in_a_closed_space_every_feature_meets_every_fault() {
     check(
         Setting::ClosedSpace,
         3_000..3_030,
-        (4_000..4_028).chain([4_031]),
+        (4_000..4_028).chain([4_031, 4_034]),
     );
 }
 
