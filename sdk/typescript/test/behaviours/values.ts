@@ -31,12 +31,12 @@ async function untilCounted(view: Remote, expected: string[]): Promise<void> {
 /** Waits until a timeline is proven, and `show` gives these lines for its messages. */
 async function untilLines(
   timeline: Remote,
-  show: (message: TimelineMessage) => string,
+  show: (message: TimelineMessage) => string | string[],
   expected: string[],
 ): Promise<void> {
   await until(`the timeline has ${expected}`, async () => {
-    const { messages, status } = await timeline.loaded();
-    return status.proven && String(messages.map(show)) === String(expected);
+    const shown = await timeline.loaded().catch(() => undefined);
+    return shown?.status.proven && String(shown.messages.flatMap(show)) === String(expected);
   });
 }
 
@@ -69,6 +69,9 @@ export const VALUES: Cases = {
     await untilLines(thread, asEdited, ["Monday"]);
     await topic.markRead((await topic.messages()).read_mark);
 
+    // A window that has lost its connection may return with more messages.
+    const ofQuestion = (message: TimelineMessage) =>
+      message.hash === hash ? withCounts(message) : [];
     await subject.plan(["cut"]);
     const writes = [
       topic.publish("mine", { replyTo: hash }),
@@ -84,7 +87,7 @@ export const VALUES: Cases = {
     const last = await original.publish("last", { replyTo: hash });
     await original.set(first.hash, "edit", "Friday");
     await untilLines(thread, asEdited, ["Friday", "mine", "last"]);
-    await untilLines(channel, withCounts, ["question 3 yes=2* no=1*", "1 0"]);
+    await untilLines(channel, ofQuestion, ["question 3 yes=2* no=1*"]);
     assert.equal((await topic.unread()).count, 1);
     const { reply_to, items } = await topic.message(last.hash);
     assert.deepEqual([reply_to, items], [hash, [{ text: "last" }]]);
@@ -92,7 +95,7 @@ export const VALUES: Cases = {
     await topic.set(last.hash, "reaction/yes", "1");
     await original.retract(first.hash);
     await untilLines(thread, withCounts, [" 0", "mine 0", "last 0 yes=1*"]);
-    await untilLines(channel, withCounts, ["question 2 yes=2* no=1*", "1 0"]);
+    await untilLines(channel, ofQuestion, ["question 2 yes=2* no=1*"]);
     const older = await topic.messages({ thread: hash, before: last.hash, limit: 1 });
     assert.deepEqual([older.messages.map(asEdited), older.status.has_older], [["mine"], true]);
 
@@ -148,6 +151,7 @@ export const VALUES: Cases = {
 
     await onPhone.set(hash, "edit", "Friday");
     const timeline = await onPhone.timeline({ around: hash, size: 1, values: true });
+    await untilLines(timeline, asEdited, ["Friday", "1"]);
     const { messages, status } = await timeline.loaded();
     const [{ author, person, own, values }] = messages;
     assert.deepEqual([status.code, person, own], ["proven", space.me, true]);
