@@ -144,6 +144,8 @@ pub struct TimelineState {
     pub clock_lag: Duration,
     /// This node's own messages that are not pending.
     pub archived: Archived,
+    /// The first one that the excerpts may lack although it is archived, because they were asked for before its receipt.
+    pub own_awaited: Seq,
     /// The first one that no archive will take.
     pub first_undelivered: Option<Seq>,
     /// The store has applied this roster.

@@ -79,8 +79,10 @@ pub struct Composer {
     pub archived: Archived,
     /// Likewise, the first one that no archive will take.
     pub first_undelivered: Option<Seq>,
-    /// The first own message that the subscription has yet to bring. Its receipt may come sooner.
+    /// As [`TimelineState::own_awaited`], in the last state.
     own_awaited: Seq,
+    /// The entry after the last own message in `excerpts`. The subscription has brought the earlier ones.
+    after_own_fetched: Seq,
     /// Live messages that gossip has brought before the subscription, and that are not shown yet.
     early: Vec<Message>,
     /// The values of the last state.
@@ -116,6 +118,7 @@ impl Composer {
             archived: Archived::default(),
             first_undelivered: None,
             own_awaited: Seq::FIRST,
+            after_own_fetched: Seq::FIRST,
             early: Vec::new(),
             subjects: Vec::new(),
             stored_values: StoredValues::default(),
@@ -193,6 +196,7 @@ impl Composer {
                 self.adopt(view, &state.excerpts)?;
             }
             self.archived.clone_from(&state.archived);
+            self.own_awaited = state.own_awaited;
             self.first_undelivered = state.first_undelivered;
             if state.authors != self.authors {
                 self.authors = state.authors.clone();
@@ -202,11 +206,7 @@ impl Composer {
             self.subjects.clone_from(&state.subjects);
         }
         let is_subscribed = state.is_some_and(|state| state.is_subscribed);
-        let was_subscribed = std::mem::replace(&mut self.is_subscribed, is_subscribed);
-        if !was_subscribed {
-            self.own_awaited = self.archived.first_pending(Seq::FIRST);
-        }
-        Ok(was_subscribed)
+        Ok(std::mem::replace(&mut self.is_subscribed, is_subscribed))
     }
 
     fn add_messages(
@@ -356,11 +356,11 @@ impl Composer {
         self.wanted.scope.message_set()
     }
 
-    const fn own(&self) -> OwnEntries<'_> {
+    fn own(&self) -> OwnEntries<'_> {
         OwnEntries {
             me: self.me,
             archived: &self.archived,
-            awaited: self.own_awaited,
+            awaited: self.own_awaited.max(self.after_own_fetched),
             first_undelivered: self.first_undelivered,
         }
     }
@@ -439,11 +439,12 @@ impl Composer {
 
     fn adopt(&mut self, view: &dyn View, excerpts: &[Messages]) -> Result<(), ViewError> {
         let mut earlier = std::mem::take(&mut self.fetched);
+        self.after_own_fetched = Seq::FIRST;
         for (mark, entry) in excerpts.iter().flat_map(|excerpt| excerpt.iter()) {
             if entry.signer() == self.me
                 && let Some(next) = entry.header().seq().next()
             {
-                self.own_awaited = self.own_awaited.max(next);
+                self.after_own_fetched = self.after_own_fetched.max(next);
             }
             if self.revoked.excludes(entry) {
                 continue;

@@ -15,7 +15,7 @@ use std::{
     sync::Arc,
 };
 
-use osier_core::{Duration, Instant, NodeId, SetSum, StoreId};
+use osier_core::{Duration, Instant, NodeId, Seq, SetSum, StoreId};
 use osier_policy::{Outcome, no_provider_at};
 use osier_session::{LogPrefix, Lsn, Mark, MarkRange, Subjects, ValueQuery};
 
@@ -374,6 +374,9 @@ impl Timelines {
                     .as_ref()
                     .is_some_and(|evidence| evidence.is_shown_in(&timeline.wanted.scope))
         });
+        let archived = completion.history.archived(base);
+        let subscribed = timeline.evidence().filter(|_| is_subscribed);
+        let pending_when_asked = subscribed.map(|evidence| evidence.first_pending).min();
         TimelineState {
             verdict,
             is_subscribed,
@@ -386,7 +389,8 @@ impl Timelines {
                 .then(|| completion.history.ledger().store()),
             log_ends: timeline.log_ends(),
             clock_lag,
-            archived: completion.history.archived(base),
+            own_awaited: pending_when_asked.unwrap_or_else(|| archived.first_pending(Seq::FIRST)),
+            archived,
             first_undelivered: base.authority.first_undelivered(),
             authors,
             revoked: revoked_writers(base, timeline),

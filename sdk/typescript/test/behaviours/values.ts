@@ -151,7 +151,6 @@ export const VALUES: Cases = {
 
     await onPhone.set(hash, "edit", "Friday");
     const timeline = await onPhone.timeline({ around: hash, size: 1, values: true });
-    await untilLines(timeline, asEdited, ["Friday", "1"]);
     const { messages, status } = await timeline.loaded();
     const [{ author, person, own, values }] = messages;
     assert.deepEqual([status.code, person, own], ["proven", space.me, true]);

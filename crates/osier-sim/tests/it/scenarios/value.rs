@@ -92,6 +92,33 @@ fn a_crowd_of_reactions_hides_neither_an_edit_nor_the_readers_own() {
     assert!(texts(&shown.values).contains(&"mine"));
 }
 
+/// `TML-12`. The archive's snapshot precedes the edit, and the receipt comes before the subscription brings it.
+#[test]
+fn a_window_keeps_an_own_edit_whose_receipt_comes_before_its_proof() {
+    for delay in [0, 100 * MS] {
+        let mut world = three_nodes();
+        start_all(&mut world);
+        write(&mut world, ARCHIVE, 120);
+        world.publish_large(ARCHIVE, 0, 4, 60_000);
+        world.run_for(SEC);
+        write(&mut world, LIGHT, 1);
+        world.run_for(10 * SEC);
+        let own = world.offline_window(LIGHT, 0, 1).messages[0].mark;
+        world.limit_downlink(LIGHT, 500);
+
+        let timeline = world.open_timeline(LIGHT, 0, None, 50);
+        world.run_for(delay);
+        world.set_value((LIGHT, 0), Some(own), "edit", Some("Friday"));
+        world.run_for(100 * MS);
+        for _ in 0..1_000 {
+            world.run_for(MS);
+            let last = world.screen(timeline).messages.pop().unwrap();
+            assert_eq!(edit(&last), Some("Friday"));
+        }
+        newest(&mut world, timeline, 0);
+    }
+}
+
 /// `VAL-18`.
 #[test]
 fn a_value_that_is_set_offline_after_a_rollback_counts() {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use osier_core::{Duration, NodeId, Timestamp};
+use osier_core::{Duration, NodeId, Seq, Timestamp};
 use osier_policy::{CutReason, Outcome, Phase};
 use osier_session::{
     ClientEnd, Excerpt, Labelled, LogPrefix, Lookup, Mark, Query, RefuseReason, RequestKind,
@@ -130,6 +130,7 @@ impl Timelines {
                 purpose,
                 horizon,
                 floor: floor_time(base),
+                first_pending: completion.history.archived(base).first_pending(Seq::FIRST),
                 began: cx.now,
                 last_progress: cx.now,
                 checkpoint: None,

@@ -2,7 +2,9 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use osier_core::{Control, Entry, EntryHash, Instant, NodeId, Retraction, Timestamp, Verified};
+use osier_core::{
+    Control, Entry, EntryHash, Instant, NodeId, Retraction, Seq, Timestamp, Verified,
+};
 use osier_policy::Heard;
 use osier_session::{
     Anchor, Appended, Excerpt, Extent, LogEnd, LogPrefix, Mark, MarkRange, Summary, UnreadCount,
@@ -26,6 +28,8 @@ use crate::{
 pub(crate) struct RangeEvidence {
     /// When the first of them was requested.
     pub(super) began: Instant,
+    /// The first own entry that was pending then.
+    pub(super) first_pending: Seq,
     /// Signed before the first snapshot was taken.
     pub(super) checkpoint: Arc<Heard>,
     pub(super) summary: Summary,
@@ -64,6 +68,7 @@ impl RangeEvidence {
         let signed = checkpoint.checkpoint.time.min(checkpoint.at);
         Self {
             began: request.began,
+            first_pending: request.first_pending,
             checkpoint,
             upkeep,
             followed_to: None,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use osier_core::{Duration, Entry, Instant, Timestamp, Verified};
+use osier_core::{Duration, Entry, Instant, Seq, Timestamp, Verified};
 use osier_policy::{Backoff, Heard, Outcome, Phase, silent_at};
 use osier_session::{Anchor, Appended, Excerpt, Extent, Mark, Query, Subjects};
 use osier_status::DegradedReason;
@@ -47,6 +47,8 @@ pub(crate) struct ExcerptRequest {
     pub(super) horizon: Mark,
     /// The time of the store's floor when it was made.
     pub(super) floor: Timestamp,
+    /// The first own entry that was pending then.
+    pub(super) first_pending: Seq,
     pub(super) began: Instant,
     pub(super) last_progress: Instant,
     pub(super) checkpoint: Option<Arc<Heard>>,
