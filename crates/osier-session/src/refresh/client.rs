@@ -73,7 +73,7 @@ struct Auditing {
     audit: Audit,
     marker: RefreshMarker,
     difference: Difference,
-    archive: ScreenSource,
+    provider: ScreenSource,
     omits_store: bool,
 }
 
@@ -81,7 +81,7 @@ struct Conclusion {
     marker: RefreshMarker,
     matched: Matched,
     refreshed: Refreshed,
-    archive: ScreenSource,
+    provider: ScreenSource,
     /// The cached entries that the owner has discarded.
     discarded: BTreeSet<EntryHash>,
     /// The offered entries that are outside the new cache.
@@ -287,7 +287,7 @@ impl RefreshClient {
             cached_messages += u64::from(listed.kind.is_message() && listed.time <= present);
         }
         let uncached = difference.refreshed.uncached;
-        let archive = ScreenSource {
+        let provider = ScreenSource {
             node: self.config.provider,
             takes_requests: takes_audits,
             is_complete: marker.completeness.is_complete(),
@@ -301,7 +301,7 @@ impl RefreshClient {
             audit,
             marker,
             difference,
-            archive,
+            provider,
             omits_store,
         };
         Ok(self.audit(Box::new(auditing), now)?)
@@ -318,7 +318,7 @@ impl RefreshClient {
             audit,
             marker,
             difference,
-            archive,
+            provider,
             omits_store,
         } = *auditing;
         let findings = audit.findings;
@@ -347,7 +347,7 @@ impl RefreshClient {
                 quarantine: findings.edit,
                 ..difference.refreshed
             },
-            archive,
+            provider,
             discarded: findings.discarded,
             outside,
         };
@@ -407,7 +407,7 @@ impl RefreshClient {
         mut conclusion: Box<Conclusion>,
         now: Instant,
     ) -> Result<(), ViewError> {
-        let (step, views) = self.screen.plan(&*self.view, &conclusion.archive)?;
+        let (step, views) = self.screen.plan(&*self.view, &conclusion.provider)?;
         conclusion.refreshed.saved_views = views;
         match step {
             Step::Ask(question) => {

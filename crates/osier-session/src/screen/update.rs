@@ -1,10 +1,12 @@
 //! The client decides whether to ask for its saved screen, and applies the answer (`LGT-20`).
 
+use std::collections::BTreeMap;
+
 use osier_core::{
-    Entry, KeyCache, Label, NodeId, SetSum, Timestamp, TopicId, Verified, authenticate,
+    Entry, KeyCache, Label, NodeId, SetSum, SubjectId, Timestamp, TopicId, Verified, authenticate,
     encode_canonical,
 };
-use osier_view::{ScreenEdit, ScreenPart, View, ViewError, is_message};
+use osier_view::{Mark, ScreenEdit, ScreenPart, View, ViewError, is_message};
 
 use super::{
     Fingerprint, Purpose, ScreenChange, ScreenGoal, ScreenRequest, choose::screen_bytes,
@@ -15,7 +17,7 @@ use crate::{
     intake::Intake,
     limit::{PLACEHOLDER_BYTES_MAX, SCREEN_MESSAGES_MAX, SCREEN_VIEWS_MAX},
     refresh::Digest,
-    value::ValueQuery,
+    value::{Labelled, ValueQuery, ValueSet},
 };
 
 /// What a refresh has shown of its provider.
@@ -47,8 +49,8 @@ pub(crate) enum Step {
 pub(crate) struct Question {
     pub(crate) request: ScreenRequest,
     held: Vec<Verified<Entry>>,
-    outline: Purpose,
-    may_drop: bool,
+    purpose: Purpose,
+    is_provider_complete: bool,
 }
 
 impl ScreenGoal {
@@ -56,7 +58,7 @@ impl ScreenGoal {
     pub(crate) fn plan(
         &self,
         view: &dyn View,
-        archive: &ScreenSource,
+        provider: &ScreenSource,
     ) -> Result<(Step, Vec<ValueQuery>), ViewError> {
         let stored = Purpose::read(view)?;
         let mut views = self.views.clone();
@@ -68,37 +70,41 @@ impl ScreenGoal {
         {
             views.clone_from(&stored.views);
         }
-        let mut outline = Purpose {
+        let mut purpose = Purpose {
             views: views.clone(),
             ..Purpose::default()
         };
-        let messages = self.messages.saturating_sub(archive.cached_messages);
-        let floor = archive.floor.unwrap_or_default();
+        let messages = self.messages.saturating_sub(provider.cached_messages);
+        let floor = provider.floor.unwrap_or_default();
         if floor == Timestamp::default() || messages == 0 && views.is_empty() {
-            let edit = (outline != stored).then(|| outline.edit(Vec::new()));
+            let edit = (purpose != stored).then(|| purpose.edit(Vec::new()));
             return Ok((Step::Store(edit), views));
         }
-        let asked = (archive.node, archive.outside, messages, self.bytes, &views);
+        let asked = (
+            provider.node,
+            provider.outside,
+            messages,
+            self.bytes,
+            &views,
+        );
         let source = Digest::of_bytes(&[&encode_canonical(&asked)]);
         if stored.source == Some(source) {
             return Ok((Step::Store(None), views));
         }
         let mut held = saved_entries(view, ScreenPart::All)?;
-        if !archive.takes_requests {
+        if !provider.takes_requests {
             // A retraction may be among the skipped entries.
-            let is_doubted = archive.has_skipped && !held.is_empty();
+            let is_doubted = provider.has_skipped && !held.is_empty();
             held.retain(|_| !is_doubted);
-            let edit = (is_doubted || outline != stored).then(|| outline.edit(held));
+            let edit = (is_doubted || purpose != stored).then(|| purpose.edit(held));
             return Ok((Step::Store(edit), views));
         }
-        // A provider that is still filling up lacks entries that the screen rightly has.
-        let may_drop = archive.is_complete || held.is_empty();
-        outline.source = archive.is_complete.then_some(source);
-        outline.present = Some(archive.present);
+        purpose.source = provider.is_complete.then_some(source);
+        purpose.present = Some(provider.present);
         let fingerprint = |entry: &Verified<Entry>| Fingerprint::of(&entry.hash(), entry.items());
         let request = ScreenRequest {
             floor,
-            horizon: archive.present,
+            horizon: provider.present,
             messages,
             bytes: self.bytes,
             views: views.clone(),
@@ -107,8 +113,8 @@ impl ScreenGoal {
         let question = Question {
             request,
             held,
-            outline,
-            may_drop,
+            purpose,
+            is_provider_complete: provider.is_complete,
         };
         Ok((Step::Ask(Box::new(question)), views))
     }
@@ -142,16 +148,57 @@ impl Question {
                 chosen.push(entry.clone());
             }
         }
-        let bytes: usize = chosen.iter().map(|entry| entry.to_wire().size()).sum();
-        if bytes > screen_bytes(self.request.bytes) + SCREEN_MESSAGES_MAX * PLACEHOLDER_BYTES_MAX {
+        if !self.has_room_for(&chosen) {
             return Err(Violation::TooManyEntries.into());
         }
-        let entries = if self.may_drop {
-            with_erasures(chosen, &self.held)
+        let chosen = with_erasures(chosen, &self.held);
+        if self.is_provider_complete {
+            return Ok(self.purpose.edit(chosen));
+        }
+        // A provider that is still filling up lacks entries that the screen rightly has.
+        let held = with_erasures(self.held.clone(), &chosen);
+        let both = self.newest_of(held.iter().chain(&chosen));
+        let newest =
+            |entries: &[Verified<Entry>]| entries.iter().map(|entry| Mark::of(entry)).max();
+        let entries = if self.has_room_for(&both) {
+            both
+        } else if newest(&chosen) >= newest(&held) {
+            chosen
         } else {
-            with_erasures(self.held, &chosen)
+            held
         };
-        Ok(self.outline.edit(entries))
+        Ok(self.purpose.edit(entries))
+    }
+
+    fn has_room_for(&self, entries: &[Verified<Entry>]) -> bool {
+        let bytes: usize = entries.iter().map(|entry| entry.to_wire().size()).sum();
+        bytes <= screen_bytes(self.request.bytes) + SCREEN_MESSAGES_MAX * PLACEHOLDER_BYTES_MAX
+    }
+
+    /// The newest messages among `entries`, and the latest values of those and of the views.
+    fn newest_of<'a>(
+        &self,
+        entries: impl Iterator<Item = &'a Verified<Entry>>,
+    ) -> Vec<Verified<Entry>> {
+        let mut messages = BTreeMap::new();
+        let mut values: BTreeMap<SubjectId, ValueSet> = BTreeMap::new();
+        for entry in entries {
+            match Labelled::new(entry.clone()) {
+                Some(value) => values
+                    .entry(value.label().subject)
+                    .or_default()
+                    .merge(value),
+                None => _ = messages.entry(Mark::of(entry)).or_insert(entry),
+            }
+        }
+        let count = usize::try_from(self.request.messages).unwrap_or(usize::MAX);
+        let mut kept: Vec<_> = messages.into_values().rev().take(count).cloned().collect();
+        let mut subjects: Vec<_> = self.request.views.iter().map(|view| view.subject).collect();
+        subjects.extend(kept.iter().map(|kept| SubjectId::of_message(kept.hash())));
+        for set in subjects.iter().filter_map(|subject| values.remove(subject)) {
+            kept.extend(set.slots.values().map(|value| value.entry().clone()));
+        }
+        kept
     }
 }
 

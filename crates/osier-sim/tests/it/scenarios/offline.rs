@@ -1,6 +1,6 @@
 //! Offline, a light node shows its last screens, whatever has happened to its cache (`LGT-19`, `LGT-20`).
 
-use osier_core::{Control, Role, Timestamp};
+use osier_core::{Control, Role, Timestamp, testing::Chain};
 use osier_sim::{MS, NodeSpec, Person, SEC, World};
 use osier_sync::{Message, Removal};
 
@@ -9,6 +9,9 @@ use super::support::{no_violation, publish_grant, running, start_all, tuned, wri
 const SERVER: usize = 0;
 const LIGHT: usize = 1;
 const MEMBER: usize = 2;
+
+/// The subject of [`World::open_values`].
+const LIST: &str = "list";
 
 const DAY_MS: u64 = 24 * 3_600_000;
 
@@ -231,6 +234,31 @@ fn a_wiped_archive_does_not_empty_a_saved_screen() {
     world.run_for(60 * SEC);
     assert_eq!(with_text(&world.offline_window(LIGHT, 0, 50).messages), 49);
     no_violation(&world);
+}
+
+/// It stays incomplete until a person declares its loss.
+#[test]
+fn a_wiped_archive_adds_to_a_saved_screen() {
+    let mut world = channel(false);
+    world.set_value((SERVER, 0), None, "name", Some("lost"));
+    write(&mut world, SERVER, 120);
+    show_names_once(&mut world);
+    last_screen(&mut world);
+    world.stop(MEMBER);
+    world.stop(SERVER);
+    world.wipe(SERVER);
+
+    let mut writer = Chain::in_topic(10_000, world.topic(0));
+    let now_ms = world.wall(SERVER).as_millis();
+    let mut entries = vec![writer.at(now_ms).set(LIST, "name", Some("new"))];
+    entries.extend((1..=120).map(|ms| writer.at(now_ms + ms).next(b"text")));
+    entries.push(writer.at(now_ms + 121).next(&[0; 70_000]));
+    world.preload(SERVER, entries);
+    world.start(SERVER);
+    world.run_for(60 * SEC);
+    assert!(world.state(SERVER, 0).unwrap().synced.is_none());
+    assert_eq!(with_text(&last_screen(&mut world)), 49);
+    assert_eq!(names(&world), ["lost", "new"]);
 }
 
 /// `VAL-15`: the floor lies a year ahead, and the phone cannot ask which values its member has set.
