@@ -1,7 +1,7 @@
 //! What a light node would show if it went offline now (`LGT-1`, "last screen").
 
 use osier_core::{EntryHash, TopicId};
-use osier_session::{Lsn, Mark, is_message};
+use osier_session::{Labelled, Lsn, Mark, is_message};
 use osier_sync::{Composer, Composition, News, Scope, TimelineId, Values, Wanted};
 
 use super::{
@@ -87,12 +87,29 @@ impl World {
             values.list.iter().map(|value| value.mark).collect()
         };
         let (shown, archived) = (marks(*node), marks(core.nodes[0]));
-        let lacking = archived.iter().find(|mark| !shown.contains(mark));
         let is_own = |mark: &Mark| mark.author() == self.node_id(*node);
+        let lacking = archived
+            .iter()
+            .find(|mark| !shown.contains(mark) && !self.has_replaced(*node, core, **mark));
         let surplus = shown
             .iter()
             .find(|mark| !archived.contains(mark) && !is_own(mark));
         let lacking = lacking.map(|mark| format!("lacks {:?}", mark.hash()));
         lacking.or_else(|| surplus.map(|mark| format!("shows {:?}", mark.hash())))
+    }
+
+    /// Whether a node has written a later entry into the slot of one of its values. It shows that one also if the archive
+    /// has refused it (`LGT-9`).
+    fn has_replaced(&self, node: NodeIndex, core: &Core, value: Mark) -> bool {
+        let written = self.checks.values.get(&value.hash());
+        let Some(earlier) = written.filter(|_| value.author() == self.node_id(node)) else {
+            return false;
+        };
+        let log = read_log(&*self.view(node, core.topic), Lsn::START);
+        log.into_values().filter_map(Labelled::new).any(|later| {
+            later.label().subject == earlier.label().subject
+                && later.slot() == earlier.slot()
+                && later.version() > earlier.version()
+        })
     }
 }
