@@ -4,7 +4,7 @@ use std::fmt::Display;
 
 use osier::{
     Kind,
-    internal::core::{Label, Retraction, Thread, ValueContent},
+    internal::core::{Label, Retraction, Seq, Thread, Timestamp, ValueContent},
 };
 use osier_api::{Entry, Event, Hex, Item, Message};
 
@@ -34,7 +34,7 @@ pub(crate) fn entry(out: Output, entry: &Entry) -> String {
     let shown = match &entry.items[..] {
         _ if is_control(entry) => "(control record: grant, revocation or space list)".to_owned(),
         items if is_retraction(entry) => retraction(items),
-        [label, content] if is_value(entry) => value(label, content),
+        [label, content] if is_value(entry) => value(entry, label, content),
         items => content(items, entry.reply_to.as_ref()),
     };
     format!("{time} {}/{}  {shown}", entry.author.short(), entry.seq)
@@ -72,7 +72,7 @@ pub(crate) fn is_value(entry: &Entry) -> bool {
 }
 
 /// A label has only the hash of a name, so the subject is shown only if it is a message.
-fn value(label: &Item, content: &Item) -> String {
+fn value(entry: &Entry, label: &Item, content: &Item) -> String {
     let label = label.bytes().and_then(|bytes| Label::parse(&bytes).ok());
     let parsed = content.bytes().map(|bytes| ValueContent::parse(&bytes));
     let (Some(label), Some(Ok(parsed))) = (label, parsed) else {
@@ -82,7 +82,8 @@ fn value(label: &Item, content: &Item) -> String {
         Some((hash, _)) => format!("value about {}", hash.short()),
         None => "value".to_owned(),
     };
-    if label.message().is_none() && parsed.key == Thread::POINTER_KEY && parsed.bytes.is_empty() {
+    let time = Timestamp::from_millis(entry.time_ms);
+    if Seq::new(entry.seq).is_some_and(|seq| Thread::is_pointer_at(&label, seq, time)) {
         return "(pointer at the reply that follows)".to_owned();
     }
     let key = one_line(&parsed.key);

@@ -27,7 +27,7 @@ impl Thread {
     pub const ITEM_BYTES: usize = PARENT_PREFIX.len() + size_of::<EntryHash>();
 
     /// The key of every pointer.
-    pub const POINTER_KEY: &str = "reply";
+    const POINTER_KEY: &str = "reply";
 
     /// `None` if the entry is no reply, or has lost its content.
     pub fn of(entry: &Entry) -> Option<Self> {
@@ -79,7 +79,12 @@ impl Thread {
     pub fn is_pointer(entry: &Entry) -> bool {
         let header = entry.header();
         Label::of(entry)
-            .is_some_and(|label| label.slot == pointer_slot(header.seq(), header.time()))
+            .is_some_and(|label| Self::is_pointer_at(&label, header.seq(), header.time()))
+    }
+
+    /// The same for a label and the place of its entry.
+    pub fn is_pointer_at(label: &Label, seq: Seq, time: Timestamp) -> bool {
+        label.slot == pointer_slot(seq, time)
     }
 }
 
