@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     limit::{FORKED_REPLIES_MAX, GAPS_SEARCHED_MAX},
     refresh::Digest,
+    value::has_values_by,
 };
 
 /// The threads of one snapshot.
@@ -84,12 +85,8 @@ impl<'a> Threads<'a> {
 
     /// Whether a reply may have been stored at or before a log position.
     pub(crate) fn has_begun_by(&self, thread: Thread, position: Lsn) -> Result<bool, ViewError> {
-        let mut is_found = false;
-        self.view.values(&thread.subject(), None, &mut |row| {
-            is_found = row.position <= position;
-            !is_found
-        })?;
-        Ok(is_found || self.strays.iter().any(|(of, _)| *of == thread))
+        let has_stray = self.strays.iter().any(|(of, _)| *of == thread);
+        Ok(has_stray || has_values_by(self.view, thread.subject(), position)?)
     }
 
     /// Reads no content, and never waits for a bucket.

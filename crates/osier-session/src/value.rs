@@ -22,7 +22,7 @@ use osier_core::{
     DropReason, Entry, EntryHash, Label, NodeId, Retraction, Seq, Slot, SubjectId, ValueContent,
     Verified,
 };
-use osier_view::{Lsn, Mark, ValueRow};
+use osier_view::{Lsn, Mark, ValueRow, View, ViewError};
 
 pub use self::{
     latest::LatestValues,
@@ -169,4 +169,18 @@ impl ValueSet {
                 .map(String::len)
                 .sum::<usize>()
     }
+}
+
+/// Whether a value of the subject was stored at or before a log position.
+pub(crate) fn has_values_by(
+    view: &dyn View,
+    subject: SubjectId,
+    position: Lsn,
+) -> Result<bool, ViewError> {
+    let mut is_found = false;
+    view.values(&subject, None, &mut |row| {
+        is_found = row.position <= position;
+        !is_found
+    })?;
+    Ok(is_found)
 }

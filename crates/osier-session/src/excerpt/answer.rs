@@ -31,7 +31,7 @@ impl Answer {
         };
         let count = |asked: u32| asked.min(EXCERPT_MESSAGES_MAX) as usize;
         let older = set.before(view, anchor, count(extent.older), EXCERPT_SIDE_BYTES)?;
-        let newer = set.from(view, anchor, count(extent.newer), EXCERPT_SIDE_BYTES)?;
+        let newer = set.at_or_after(view, anchor, count(extent.newer), EXCERPT_SIDE_BYTES)?;
         let oldest = older.messages.keys().next().copied().unwrap_or(anchor);
         let range = Some(MarkRange {
             from: older.next.map(|_| oldest),

@@ -64,7 +64,7 @@ impl MessageSet {
     }
 
     /// The first `count` at or after `mark`. Only the first may exceed `bytes_max`.
-    pub fn from(
+    pub fn at_or_after(
         self,
         view: &dyn View,
         mark: Mark,

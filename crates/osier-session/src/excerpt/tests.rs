@@ -167,7 +167,7 @@ fn a_selection_equals_a_slice_of_the_sorted_messages() {
             assert!(older.messages.keys().eq(&marks[start..at]));
             assert_eq!(older.next, start.checked_sub(1).map(|next| marks[next]));
             let newer = MessageSet::Topic
-                .from(&*view, *mark, count, bytes_max)
+                .at_or_after(&*view, *mark, count, bytes_max)
                 .unwrap();
             let end = at + newer.messages.len();
             assert!(newer.messages.keys().eq(&marks[at..end]));

@@ -3,8 +3,8 @@
 
 use std::{collections::VecDeque, sync::Arc};
 
-use osier_core::{EntryHash, Instant, SubjectId, Thread, TopicId, WireEntry};
-use osier_view::{Lsn, Source, View, ViewError};
+use osier_core::{Instant, SubjectId, Thread, TopicId, WireEntry};
+use osier_view::{Lsn, Source, ViewError};
 
 use super::{Advance, Interest, Listing, Notice, Update, notice::Notices};
 use crate::{
@@ -17,6 +17,7 @@ use crate::{
     session::{Interruption, Session},
     thread::Threads,
     transfer::take_batch,
+    value::has_values_by,
 };
 
 /// Serves one subscription, until either side closes it.
@@ -89,10 +90,12 @@ impl SubscriptionProvider {
         if entries.len() < count as usize || bytes > UPDATE_BYTES_MAX {
             return Ok(Vec::new());
         }
+        // A subscriber keeps only the values and the replies of the messages that it has. So it lacks those that have
+        // arrived before their message (`VAL-10`).
         let threads = Threads::new(&*view)?;
         for (_, entry) in &entries {
             let hash = entry.hash();
-            if has_earlier_values(&*view, hash, after)?
+            if has_values_by(&*view, SubjectId::of_message(hash), after)?
                 || threads.has_begun_by(Thread(hash), after)?
             {
                 return Ok(Vec::new());
@@ -147,17 +150,6 @@ impl SubscriptionProvider {
             self.state = State::Over(Some(end));
         }
     }
-}
-
-/// A subscriber keeps only the values and the replies of the messages that it has. So it lacks those that have arrived
-/// before their message (`VAL-10`).
-fn has_earlier_values(view: &dyn View, message: EntryHash, after: Lsn) -> Result<bool, ViewError> {
-    let mut is_found = false;
-    view.values(&SubjectId::of_message(message), None, &mut |row| {
-        is_found = row.position <= after;
-        !is_found
-    })?;
-    Ok(is_found)
 }
 
 impl Session for SubscriptionProvider {

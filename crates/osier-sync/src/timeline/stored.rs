@@ -98,9 +98,9 @@ impl Stored {
         if let Some(until) = self.range.until
             && (newer_held < newer || newer == 0)
         {
-            let found = self
-                .set
-                .from(view, until, newer.saturating_sub(newer_held), room)?;
+            let found =
+                self.set
+                    .at_or_after(view, until, newer.saturating_sub(newer_held), room)?;
             self.range.until = found.next;
             self.add(view, found)?;
         }
