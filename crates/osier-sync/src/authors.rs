@@ -37,6 +37,18 @@ impl Authors {
         }
     }
 
+    /// Whether a person has decided against a retraction that some nodes may have applied (`CLO-17`).
+    pub(crate) fn has_rejected_retractions(&self, topic: TopicId) -> bool {
+        matches!(self, Self::Members(log) if log.roster().rejected_retractions(topic) > 0)
+    }
+
+    /// Whether `device` has to retract what its member's other devices have set for a key that it clears. Readers of release
+    /// 0.3.0 let no device clear the value of another, and an upgraded space has none of those (`CLO-9`).
+    pub fn clears_by_retraction(&self, device: NodeId) -> bool {
+        matches!(self, Self::Members(log) if !log.roster().is_upgraded())
+            && self.has_other_devices(device)
+    }
+
     /// Whether an entry's content must not be shown until a person has decided about its retraction (`CLO-17`).
     pub fn disputes(&self, entry: &Entry) -> bool {
         matches!(self, Self::Members(log) if log.disputes(entry))

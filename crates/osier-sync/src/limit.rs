@@ -8,8 +8,8 @@ use osier_session::{
     limit::{PEER_STALLED, SESSION_AGE_MAX_MS},
 };
 
-/// Concurrent inbound sessions; each pins a snapshot and a stream window. Further requests are
-/// refused as overloaded.
+/// Concurrent inbound sessions; each pins a snapshot and a stream window. A further request displaces
+/// one of a larger share, or is refused as overloaded (`SES-34`).
 pub const SESSIONS_SERVED_MAX: usize = 64;
 
 /// Concurrent inbound sessions per peer. Further requests are refused as overloaded.
@@ -18,6 +18,9 @@ pub const SESSIONS_PER_PEER_MAX: usize = 16;
 /// Concurrent outbound sessions per topic: one transfers, the others verify or hedge. Further
 /// providers wait. A lost provider that the rule needs is exempt, so dead peers cannot starve it.
 pub const SESSIONS_ASKED_PER_TOPIC_MAX: usize = 3;
+
+/// A younger session is not displaced. Most end sooner, and their work would be wasted.
+pub const DISPLACED_AFTER: Duration = Duration::from_secs(1);
 
 /// The retry delay sent with an overload refusal.
 pub const OVERLOADED_RETRY_MS: u64 = 2_000;
@@ -456,8 +459,11 @@ pub const CACHE_GROWTH_SHARE: u64 = 4;
 /// The delay of that refresh, plus up to 100% jitter.
 pub const CACHE_TRIMMED_AFTER: Duration = Duration::from_secs(3);
 
-/// The same if the cache may have the last copy of an entry, which a proven window shows meanwhile, or a view is not saved yet.
+/// The same if the cache may have the last copy of an entry, which a proven window shows meanwhile.
 pub const URGENT_REFRESH_AFTER: Duration = Duration::from_millis(500);
+
+/// The same for a view that has just been opened. The views of one screen share a refresh.
+pub const VIEW_SAVED_AFTER: Duration = Duration::from_millis(20);
 
 /// Refreshes and deliveries that this node serves at once. Most end within a round trip, and hold a
 /// snapshot and one batch meanwhile. Further ones are refused as overloaded.

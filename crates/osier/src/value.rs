@@ -12,9 +12,9 @@ mod subject;
 mod view;
 
 use bytes::Bytes;
-use osier_core::{EntryHash, NodeId, SubjectId, ValueDraft};
+use osier_core::{DropReason, Entry, EntryHash, SubjectId, ValueDraft, Verified};
 use osier_runtime::wall_clock;
-use osier_session::{Mark, Members, View, stored_entry};
+use osier_session::{Mark, Members, stored_entry};
 use osier_sync::Overwrite;
 pub use osier_sync::{Value, Values};
 
@@ -64,16 +64,15 @@ impl Topic {
         key: &str,
         bytes: impl Into<Bytes>,
     ) -> Result<EntryHash> {
-        let subject = subject.into();
-        self.require_not_retracted(&subject).await?;
-        self.write_value(subject, key, Some(bytes.into())).await
+        self.write_value(subject.into(), key, Some(bytes.into()))
+            .await
     }
 
     /// Clears this member's own value for a subject and a key. The earlier values of this node stay in the history,
     /// unless they are [retracted](Topic::retract).
     ///
-    /// Views show it at once. If the member has other devices, the call then asks an archive for their values, which
-    /// takes some seconds if none answers.
+    /// Views show it at once. In a closed space that is not [upgraded](crate::Space::upgrade), the call then asks an archive
+    /// for the values of the member's other devices, which takes some seconds if none answers.
     ///
     /// # Errors
     /// As [`Topic::set`], except that the message may be retracted.
@@ -84,12 +83,11 @@ impl Topic {
         Ok(hash)
     }
 
-    /// Readers of release 0.3.0 let no device clear the value of another (`CLO-9`).
     async fn retract_from_other_devices(&self, subject: SubjectId, key: &str) -> Result<()> {
-        if !self.has_other_devices()? {
+        let me = self.inner.id();
+        if !self.authors()?.clears_by_retraction(me) {
             return Ok(());
         }
-        let me = self.inner.id();
         let view = self.values_of_member(subject, me).await?;
         for mark in view.loaded().await?.values.set_by_others(me, key) {
             self.retract_of(mark.author(), mark.hash()).await?;
@@ -108,10 +106,16 @@ impl Topic {
         bytes: Option<Bytes>,
     ) -> Result<EntryHash> {
         let id = subject.id()?;
+        let message = self.named_message(&subject).await?;
+        if let Some(message) = message.as_ref().filter(|_| bytes.is_some()) {
+            self.require_not_retracted(message.clone()).await?;
+        }
+        let named_author = subject.mark().map(|mark| mark.author());
         let draft = ValueDraft {
             topic: self.id(),
             subject: id,
-            message_author: self.message_author(&subject).await?,
+            // A label names it, so that every node can judge a retraction of the message (`VAL-5`).
+            message_author: named_author.or(message.map(|message| message.signer())),
             key: key.to_owned(),
             bytes,
         };
@@ -138,18 +142,17 @@ impl Topic {
         hashes.first().copied().ok_or(Error::Stopped)
     }
 
-    /// Every node would erase the value at once (`VAL-5`). Only the store is asked, because a write must work offline.
-    async fn require_not_retracted(&self, subject: &Subject) -> Result<()> {
-        let Some(hash) = subject.message() else {
-            return Ok(());
-        };
-        let is_retracted = move |view: &dyn View| match stored_entry(view, &hash)? {
-            Some(message) => view.is_retracted(&message),
-            None => Ok(false),
-        };
-        if self
-            .read(move |view| is_retracted(view).map_err(Error::read))
-            .await?
+    /// Every node would erase the value at once (`VAL-5`). An archive's copy shows a retraction that this node lacks.
+    async fn require_not_retracted(&self, message: Verified<Entry>) -> Result<()> {
+        let hash = message.hash();
+        let is_erased = message
+            .items()
+            .first()
+            .is_some_and(|item| item.reason() == Some(DropReason::Deleted));
+        if is_erased
+            || self
+                .read(move |view| view.is_retracted(&message).map_err(Error::read))
+                .await?
         {
             return Err(Error::invalid(format!(
                 "the message {hash} was retracted, so it can have no values; publish a new message instead"
@@ -158,18 +161,15 @@ impl Topic {
         Ok(())
     }
 
-    /// A label names it, so that every node can judge a retraction of the message (`VAL-5`).
-    async fn message_author(&self, subject: &Subject) -> Result<Option<NodeId>> {
+    /// `None` for a name, and for the mark of a message that is not stored.
+    async fn named_message(&self, subject: &Subject) -> Result<Option<Verified<Entry>>> {
         let hash = match subject.0 {
             subject::Form::Name(_) => return Ok(None),
-            subject::Form::Mark(mark) => {
-                self.check_mark(mark).await?;
-                return Ok(Some(mark.author()));
-            }
+            subject::Form::Mark(mark) => return self.check_mark(mark).await,
             subject::Form::Hash(hash) => hash,
         };
         match self.entry(hash).await? {
-            Some(entry) if entry.header().kind().is_message() => Ok(Some(entry.signer())),
+            Some(entry) if entry.header().kind().is_message() => Ok(Some(entry)),
             Some(_) => Err(Error::invalid(format!(
                 "the entry {hash} is no message, so it can have no values"
             ))),
@@ -178,8 +178,8 @@ impl Topic {
     }
 
     /// A value that names another author would outlive the retraction of its message. Only the store is asked,
-    /// because a mark must work offline.
-    pub(crate) async fn check_mark(&self, mark: Mark) -> Result<()> {
+    /// because a mark must work offline. Returns the message if it is there.
+    pub(crate) async fn check_mark(&self, mark: Mark) -> Result<Option<Verified<Entry>>> {
         let stored = self.read(move |view| stored_entry(view, &mark.hash()).map_err(Error::read));
         match stored.await? {
             Some(entry) if Mark::of(&entry) != mark || !entry.header().kind().is_message() => {
@@ -187,7 +187,7 @@ impl Topic {
                     "{mark} is not the mark of a message; take it from a timeline or a page"
                 )))
             }
-            _ => Ok(()),
+            stored => Ok(stored),
         }
     }
 }

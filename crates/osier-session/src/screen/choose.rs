@@ -78,8 +78,10 @@ pub(crate) fn answer(
         bytes / MESSAGES_DIVISOR,
     )?;
     choice.add_views(&request.views, bytes / VIEWS_DIVISOR)?;
-    while let Some(values) = take_smallest(&mut others_values, |values| size(values)) {
-        choice.add_all(values);
+    // A few large ones must not take the place of a message's reactions.
+    others_values.sort_by_key(WireEntry::size);
+    for value in others_values {
+        choice.add_all(vec![value]);
     }
     let places = request.held.iter().enumerate();
     let dropped = places.filter(|(_, held)| !choice.chosen.contains(held));
@@ -94,12 +96,12 @@ pub(super) fn screen_bytes(wanted: u64) -> usize {
 }
 
 impl Choice<'_> {
-    /// The smallest keep their content. Returns the values that others have set for each of those.
+    /// The smallest keep their content. Returns the values that others have set for those.
     fn add_messages(
         &mut self,
         (end, count): (Mark, usize),
         mut room: usize,
-    ) -> Result<Vec<Vec<WireEntry>>, ViewError> {
+    ) -> Result<Vec<WireEntry>, ViewError> {
         let mut candidates = Vec::new();
         for (mark, header) in headers_before(self.view, end, count)? {
             match self.candidate(mark, &header)? {
@@ -112,7 +114,7 @@ impl Choice<'_> {
             if let Some(left) = room.checked_sub(size(&message.entries)) {
                 room = left;
                 self.add_all(message.entries);
-                others_values.push(message.others_values);
+                others_values.extend(message.others_values);
             } else {
                 self.add_placeholder(message.mark)?;
             }

@@ -190,11 +190,8 @@ impl Composer {
         state: Option<&TimelineState>,
     ) -> Result<bool, ViewError> {
         if let Some(state) = state {
+            let has_new_loss = self.lost_before != state.lost_before;
             self.lost_before = state.lost_before;
-            if state.excerpts != self.excerpts || state.revoked != self.revoked {
-                self.revoked = state.revoked.clone();
-                self.adopt(view, &state.excerpts)?;
-            }
             self.archived.clone_from(&state.archived);
             self.own_awaited = state.own_awaited;
             self.first_undelivered = state.first_undelivered;
@@ -204,6 +201,10 @@ impl Composer {
                 self.stored_values = StoredValues::default();
             }
             self.subjects.clone_from(&state.subjects);
+            if has_new_loss || state.excerpts != self.excerpts || state.revoked != self.revoked {
+                self.revoked = state.revoked.clone();
+                self.adopt(view, &state.excerpts)?;
+            }
         }
         let is_subscribed = state.is_some_and(|state| state.is_subscribed);
         Ok(std::mem::replace(&mut self.is_subscribed, is_subscribed))
@@ -461,6 +462,30 @@ impl Composer {
             }
         }
         self.excerpts = excerpts.to_vec();
+        self.repeat_lost_retractions(view)
+    }
+
+    /// An archive that has lost a retraction sends the text again. The saved screen remembers that it was erased (`TML-12`).
+    fn repeat_lost_retractions(&mut self, view: &dyn View) -> Result<(), ViewError> {
+        let Some(topic) = self
+            .fetched
+            .values()
+            .next()
+            .map(|message| message.entry.header().topic())
+        else {
+            return Ok(());
+        };
+        if self.lost_before(topic).is_none() || self.authors.has_rejected_retractions(topic) {
+            return Ok(());
+        }
+        for saved in saved_entries(view, ScreenPart::Messages)?
+            .into_iter()
+            .map(Message::saved)
+        {
+            if saved.removed == Some(Removal::Retracted) {
+                self.fetched.entry(saved.mark).and_modify(Message::retract);
+            }
+        }
         Ok(())
     }
 

@@ -31,11 +31,10 @@ pub(super) enum Form {
 
 impl Subject {
     /// `None` for a name.
-    pub(super) fn message(&self) -> Option<EntryHash> {
+    pub(super) const fn mark(&self) -> Option<Mark> {
         match self.0 {
-            Form::Hash(hash) => Some(hash),
-            Form::Mark(mark) => Some(mark.hash()),
-            Form::Name(_) => None,
+            Form::Mark(mark) => Some(mark),
+            Form::Hash(_) | Form::Name(_) => None,
         }
     }
 

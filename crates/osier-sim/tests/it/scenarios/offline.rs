@@ -1,7 +1,7 @@
 //! Offline, a light node shows its last screens, whatever has happened to its cache (`LGT-19`, `LGT-20`).
 
 use osier_core::{Control, Role, Timestamp, testing::Chain};
-use osier_sim::{MS, NodeSpec, Person, SEC, World};
+use osier_sim::{Action, MS, NodeSpec, Person, SEC, World};
 use osier_sync::{Message, Removal};
 
 use super::support::{no_violation, publish_grant, running, start_all, tuned, write};
@@ -70,7 +70,6 @@ fn show_names_once(world: &mut World) {
     let view = world.open_values(LIGHT, 0, 10_000);
     world.run_for(200 * MS);
     world.close_timeline(view);
-    world.run_for(2 * SEC);
 }
 
 fn away(world: &mut World, meanwhile: impl FnOnce(&mut World)) {
@@ -236,6 +235,36 @@ fn a_wiped_archive_does_not_empty_a_saved_screen() {
     no_violation(&world);
 }
 
+/// `TML-12`.
+#[test]
+fn a_retraction_that_an_archive_has_lost_stays_on_a_saved_screen_and_in_its_window() {
+    let mut world = channel(false);
+    let secret = last_screen(&mut world)[49].mark.hash();
+    world.stop(MEMBER);
+    world.act(&Action::BackUp { node: SERVER });
+    world.retract(SERVER, 0, secret);
+    for n in 0..450 {
+        world.run_for(2 * MS);
+        world.set_value((SERVER, 0), None, "read", Some(&n.to_string()));
+    }
+    settle(&mut world);
+    away(&mut world, |world| {
+        world.stop(SERVER);
+        world.roll_back(SERVER);
+        world.start(SERVER);
+    });
+    world.declare_complete(SERVER, 0);
+    assert!(world.has_text(SERVER, world.topic(0), &secret));
+    let window = world.open_timeline(LIGHT, 0, None, 50);
+    settle(&mut world);
+    let screen = world.screen(window);
+    let shown = screen.messages.iter().find(|shown| shown.hash() == secret);
+    assert_eq!(
+        (screen.unproven, shown.unwrap().removed),
+        (None, Some(Removal::Retracted))
+    );
+}
+
 /// It stays incomplete until a person declares its loss.
 #[test]
 fn a_wiped_archive_adds_to_a_saved_screen() {
@@ -252,7 +281,7 @@ fn a_wiped_archive_adds_to_a_saved_screen() {
     let now_ms = world.wall(SERVER).as_millis();
     let mut entries = vec![writer.at(now_ms).set(LIST, "name", Some("new"))];
     entries.extend((1..=120).map(|ms| writer.at(now_ms + ms).next(b"text")));
-    entries.push(writer.at(now_ms + 121).next(&[0; 70_000]));
+    entries.push(writer.at(now_ms + 121).next(&vec![0; 70_000]));
     world.preload(SERVER, entries);
     world.start(SERVER);
     world.run_for(60 * SEC);

@@ -14,7 +14,7 @@ use crate::{
     input::LightSetup,
     limit::{
         CACHE_GROWTH_SHARE, CACHE_SCREEN, CACHE_TRIMMED_AFTER, SMALL_TOPIC_CONTROLS_MAX,
-        URGENT_REFRESH_AFTER,
+        URGENT_REFRESH_AFTER, VIEW_SAVED_AFTER,
     },
     output::ControlRecord,
     schedule::TopicTimer,
@@ -134,12 +134,7 @@ impl Cache {
 
     /// Has a refresh save a new view soon, since the node may go offline at any time.
     pub(crate) fn note_open_views<'a>(&mut self, open: impl Iterator<Item = &'a ValueQuery>) {
-        let was_urgent = self.is_urgent();
         self.views.note_open(open);
-        if self.is_urgent() && !was_urgent {
-            // `is_refresh_due` sets a shorter delay.
-            self.refresh_at = None;
-        }
     }
 
     fn is_urgent(&self) -> bool {
@@ -231,8 +226,11 @@ impl Cache {
             return false;
         }
         let is_due = self.refresh_at.take_if(|at| *at <= cx.now).is_some();
-        if self.refresh_at.is_none() {
-            let delay = if self.is_urgent() {
+        let has_new_view = self.views.take_is_new();
+        if self.refresh_at.is_none() || has_new_view {
+            let delay = if has_new_view {
+                VIEW_SAVED_AFTER
+            } else if self.is_urgent() {
                 URGENT_REFRESH_AFTER
             } else {
                 CACHE_TRIMMED_AFTER

@@ -8,11 +8,14 @@ pub(crate) struct SavedViews {
     shown: Vec<ValueQuery>,
     /// Those that the last refresh has saved.
     saved: Vec<ValueQuery>,
+    /// Whether one has become unsaved since a refresh was last planned.
+    is_new: bool,
 }
 
 impl SavedViews {
     /// If more are open than can be saved, the first count. An application opens its views of names before the rest.
     pub(crate) fn note_open<'a>(&mut self, open: impl Iterator<Item = &'a ValueQuery>) {
+        let had_unsaved = self.has_unsaved();
         let earlier = std::mem::take(&mut self.shown);
         for query in open {
             self.add(query);
@@ -20,6 +23,11 @@ impl SavedViews {
         for query in &earlier {
             self.add(query);
         }
+        self.is_new |= self.has_unsaved() && !had_unsaved;
+    }
+
+    pub(super) fn take_is_new(&mut self) -> bool {
+        std::mem::take(&mut self.is_new)
     }
 
     fn add(&mut self, query: &ValueQuery) {

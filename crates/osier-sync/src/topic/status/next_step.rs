@@ -58,6 +58,14 @@ pub(crate) fn detail(
 }
 
 fn next_step(base: &Base, completion: &Completion) -> Option<NextStep> {
+    // Another archive's word can make this one synced, and yet it vouches for nothing until it has read its bucket.
+    let own_bucket = completion.buckets.get(base.me);
+    if completion.is_synced()
+        && completion.history.own_bucket().is_ahead()
+        && own_bucket.is_some_and(|bucket| bucket.fault().is_some())
+    {
+        return Some(NextStep::RepairBucket);
+    }
     // A node that has pruned is never complete, but can hope for more than a bucket's word.
     let rests_on_bucket = completion
         .synced()
