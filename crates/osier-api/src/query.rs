@@ -46,6 +46,16 @@ pub struct StreamQuery {
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
+pub struct RemoveTopicQuery {
+    /// In a closed space, for its owner: every node deletes what it has of the topic, which may be removed already.
+    #[serde(default)]
+    #[param(required = false)]
+    pub delete_history: bool,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(deny_unknown_fields)]
 pub struct LeaveQuery {
     /// Required if this node archives the topic. It also deletes the pending and undelivered entries, which are
     /// otherwise kept.

@@ -172,6 +172,9 @@ pub struct RosterChange {
     /// Optional for `remove_member`: leave open the invites that others have made.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub keep_invites: Option<bool>,
+    /// Optional for `remove_member`: also delete all that it has written. The member may be gone already.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub retract: Option<bool>,
     /// For `set_role`: `admin` or `member`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub role: Option<String>,
@@ -190,7 +193,7 @@ pub struct RosterChange {
     /// For `add_archive` and `move`: a server token.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub server: Option<String>,
-    /// For `remove_archive`. For `take_set_aside` and `dismiss_set_aside`: the device.
+    /// For `remove_archive`. For `remove_device`, `take_set_aside` and `dismiss_set_aside`: the device.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
     /// For those two: as many as the admin was shown.
@@ -223,6 +226,7 @@ pub enum RosterAction {
     TakeSetAside,
     DismissSetAside,
     DismissLoss,
+    RemoveDevice,
 }
 
 impl RosterChange {
@@ -232,6 +236,7 @@ impl RosterChange {
             action,
             member: None,
             keep_invites: None,
+            retract: None,
             role: None,
             devices: None,
             invite: None,

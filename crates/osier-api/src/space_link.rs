@@ -43,6 +43,60 @@ pub struct SpaceLink {
     pub key: Hex,
 }
 
+/// Asks what a link would do.
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PreviewLink {
+    pub link: String,
+}
+
+/// What a link would do. A join fails if it would do anything else.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct LinkPreview {
+    /// Null for an invite or a device link of release 0.3.0.
+    #[schema(required)]
+    pub kind: Option<SpaceLinkKind>,
+    /// The id of its space.
+    pub space: Hex,
+    /// The name of its space, which the link's maker has chosen.
+    pub name: String,
+    /// Whether this node is a device in that space already. A join then leaves the link unused.
+    pub joined: bool,
+    /// What it would do, for a person.
+    pub text: String,
+}
+
+impl LinkPreview {
+    pub fn new(link: &osier::SpaceLink, joined: bool) -> Self {
+        let kind = match link.kind() {
+            Some(osier::SpaceLinkKind::Invite) => Some(SpaceLinkKind::Invite),
+            Some(osier::SpaceLinkKind::Device) => Some(SpaceLinkKind::Device),
+            Some(osier::SpaceLinkKind::Recovery) => Some(SpaceLinkKind::Recovery),
+            _ => None,
+        };
+        let text = match kind {
+            _ if joined => "This device is in that space already, so the link would not be used.",
+            Some(SpaceLinkKind::Invite) => "This invite makes you a new member.",
+            Some(SpaceLinkKind::Device) => {
+                "This link makes this device one of its maker's, who can act for it. Use it only if you have made it yourself."
+            }
+            Some(SpaceLinkKind::Recovery) => {
+                "This recovery link signs this device in as its member. Use it only if it is your own."
+            }
+            None => {
+                "This link is from an earlier release. It either makes you a new member, or makes this device one of its maker's."
+            }
+        };
+        Self {
+            kind,
+            space: hex(link.space()),
+            name: link.name().to_owned(),
+            joined,
+            text: text.to_owned(),
+        }
+    }
+}
+
 /// Offers this node as the server of closed spaces.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -53,12 +107,66 @@ pub struct AddServerToken {
     /// A span such as `90s`, `30m`, `12h` or `7d`. When left out, it does not expire.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expires_in: Option<String>,
+    /// The bytes that the entries of its spaces may take together. When left out, there is no limit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bytes_max: Option<u64>,
 }
 
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 pub struct ServerToken {
-    /// Whoever has it can put closed spaces on this node. It cannot be withdrawn.
+    /// Whoever has it can put closed spaces on this node.
     pub token: String,
+    /// By which this node lists it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<Hex>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct IssuedTokens {
+    pub tokens: Vec<IssuedToken>,
+}
+
+/// A server token, as its server knows it.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct IssuedToken {
+    pub id: Hex,
+    /// How many spaces it is for. Null for a token of release 0.3.0.
+    #[schema(required)]
+    pub spaces_max: Option<u32>,
+    /// After this time in milliseconds, it brings no further space.
+    #[schema(required)]
+    pub until: Option<u64>,
+    pub withdrawn: bool,
+    #[schema(required)]
+    pub bytes_max: Option<u64>,
+    /// The spaces that this node has taken with it.
+    pub spaces: Vec<Hex>,
+    /// What their entries take on this node.
+    pub bytes: u64,
+}
+
+/// Limits the bytes of a server token's spaces.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct LimitServerToken {
+    /// Null lifts the limit.
+    #[serde(deserialize_with = "Option::deserialize")]
+    #[schema(required)]
+    pub bytes_max: Option<u64>,
+}
+
+impl From<&osier::IssuedToken> for IssuedToken {
+    fn from(token: &osier::IssuedToken) -> Self {
+        Self {
+            id: hex(token.id),
+            spaces_max: token.spaces_max,
+            until: token.until.map(osier::Timestamp::as_millis),
+            withdrawn: token.is_withdrawn,
+            bytes_max: token.bytes_max,
+            spaces: token.spaces.iter().map(hex).collect(),
+            bytes: token.bytes,
+        }
+    }
 }
 
 /// Gives a closed space a new server without the help of the old one.
@@ -93,6 +201,7 @@ macro_rules! debug_without_fields {
 debug_without_fields!(
     AddSpace,
     AddSpaceLink,
+    PreviewLink,
     SpaceLink,
     ServerToken,
     ReplaceServer

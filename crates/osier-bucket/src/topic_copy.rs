@@ -93,6 +93,20 @@ impl TopicCopy {
         }
     }
 
+    /// Deletes every object of a topic that has entries. The head goes first, so that nothing lists a missing one.
+    pub(crate) async fn delete(&self) -> Result<()> {
+        for directory in [
+            self.bucket.clone(),
+            self.bucket.child("list"),
+            self.bucket.child("seg"),
+        ] {
+            for object in directory.list().await? {
+                directory.delete(&object.name).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// Fetches the current manifest. The caller must judge its age.
     pub async fn manifest(&self) -> Result<Manifest> {
         let fetched = async { self.resolve(&self.bucket.get(HEAD, None).await?.0).await };

@@ -1,8 +1,10 @@
-//! `osier help`, which groups the commands by task. clap has headings only for flags.
+//! `osier help` and `osier help space`, which group the commands by task. clap has headings only for flags.
 
 use clap::Command;
 
-const TASKS: [(&str, &[&str]); 6] = [
+type Tasks = [(&'static str, &'static [&'static str])];
+
+const TASKS: &Tasks = &[
     (
         "Get started",
         &["demo", "run", "status", "dashboard", "help"],
@@ -31,8 +33,61 @@ const TASKS: [(&str, &[&str]); 6] = [
     ),
 ];
 
-/// The template for the help of the program itself.
-pub(crate) fn template(mut program: Command) -> String {
+const SPACE_TASKS: &Tasks = &[
+    (
+        "Any space",
+        &[
+            "new", "preview", "join", "ls", "show", "watch", "ticket", "leave", "help",
+        ],
+    ),
+    (
+        "Topics",
+        &["topic", "add", "rename", "reader", "rm", "share-grants"],
+    ),
+    (
+        "Members of a closed space",
+        &[
+            "members",
+            "invite",
+            "close-invite",
+            "remove-member",
+            "role",
+            "hand-over",
+        ],
+    ),
+    (
+        "Your devices",
+        &[
+            "device-link",
+            "remove-device",
+            "keep-devices",
+            "recovery-link",
+            "quit",
+        ],
+    ),
+    (
+        "Hosting the spaces of others",
+        &["server-token", "tokens", "limit-token", "withdraw-token"],
+    ),
+    (
+        "A closed space's servers",
+        &["add-archive", "remove-archive", "move", "upgrade"],
+    ),
+    (
+        "After a server was lost",
+        &["replace-server", "settle", "accept-losses", "dismiss-loss"],
+    ),
+];
+
+pub(crate) fn grouped(program: Command) -> Command {
+    let with_tasks = |command: Command, tasks| {
+        let template = template(command.clone(), tasks);
+        command.help_template(template)
+    };
+    with_tasks(program, TASKS).mut_subcommand("space", |space| with_tasks(space, SPACE_TASKS))
+}
+
+fn template(mut program: Command, tasks: &Tasks) -> String {
     // This adds the command `help`.
     program.build();
     let styles = program.get_styles();
@@ -40,7 +95,7 @@ pub(crate) fn template(mut program: Command) -> String {
     let names = program.get_subcommands().map(Command::get_name);
     let width = names.map(str::len).max().unwrap_or_default();
     let mut lines = vec!["{about-with-newline}\n{usage-heading} {usage}".to_owned()];
-    for (task, names) in TASKS {
+    for (task, names) in tasks {
         lines.push(format!("\n{header}{task}:{header:#}"));
         for command in names
             .iter()
@@ -69,13 +124,20 @@ mod tests {
 
     #[test]
     fn every_command_is_listed_once() {
-        let mut program = Cli::command().help_template(template(Cli::command()));
-        let help = program.render_help().to_string();
-        for command in program.get_subcommands() {
-            let start = format!("  {} ", command.get_name());
-            let lines = help.lines().filter(|line| line.starts_with(&start));
-            assert_eq!(lines.count(), 1, "{start} in {help}");
+        let mut program = grouped(Cli::command());
+        program.build();
+        let space = program.find_subcommand("space").unwrap().clone();
+        for mut parent in [program, space] {
+            let help = parent.render_help().to_string();
+            for command in parent.get_subcommands() {
+                let start = format!("  {} ", command.get_name());
+                let lines = help.lines().filter(|line| line.starts_with(&start));
+                assert_eq!(lines.count(), 1, "{start} in {help}");
+            }
+            assert!(
+                help.contains("--data-dir") && !help.contains("Commands:"),
+                "{help}"
+            );
         }
-        assert!(help.contains("--data-dir"), "{help}");
     }
 }

@@ -52,9 +52,8 @@ fn main() -> ExitCode {
     allocator::configure();
     let matches = Cli::command().try_get_matches().unwrap_or_else(|_| {
         // Only help and errors need these texts. clap exits with 2 on a usage error, which is `Exit::Usage`.
-        Cli::command()
+        help::grouped(Cli::command())
             .long_version(build_info::long_version())
-            .help_template(help::template(Cli::command()))
             .after_help(exit::help())
             .get_matches()
     });

@@ -120,6 +120,11 @@ id!(
     32
 );
 id!(
+    /// Identifies a [`ServerToken`](crate::ServerToken); chosen at random by its server. It is no secret.
+    TokenId,
+    16
+);
+id!(
     /// Identifies a session; chosen at random by the provider.
     SessionId,
     16

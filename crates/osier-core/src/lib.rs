@@ -70,7 +70,7 @@ pub use fork::{ForkProof, Forks};
 pub use frontier::{AuthorTips, Head, frontier_branch, frontier_leaf, frontier_root, state_hash};
 pub use id::{
     BodyHash, EntryHash, IdTextInvalid, ItemHash, LinkKey, MemberId, NodeId, RecordHash, RequestId,
-    SessionId, Slot, StateHash, SubjectId, TopicId,
+    SessionId, Slot, StateHash, SubjectId, TokenId, TopicId,
 };
 pub use note::{CompletenessRecord, KeyedWrite, KnownPeer, Note, RosterStep, TopicNotes, WriteKey};
 pub use rate::{Rate, TokenBucket};
@@ -80,8 +80,8 @@ pub use run::{Point, RunId, RunList, RunQuery, RunRow, RunSnapshot};
 pub use set::{OrderKey, SetSum};
 pub use thread::Thread;
 pub use ticket::{
-    Hosting, ServerToken, SpaceLink, TICKET_VERSION, Ticket, TicketInvalid, TicketKind, TopicKeys,
-    TopicSecret, check_bucket_url,
+    Hosting, ServerToken, SpaceLink, SpaceLinkKind, TICKET_VERSION, Ticket, TicketInvalid,
+    TicketKind, TopicKeys, TopicSecret, check_bucket_url,
 };
 pub use time::{Duration, Instant, Timestamp};
 pub use value::{Label, ValueContent, ValueDraft, ValueInvalid};

@@ -18,7 +18,7 @@ pub(crate) use self::closed::ClosedTopic;
 pub use self::{
     bucket::check_bucket_url,
     kind::TicketKind,
-    link::SpaceLink,
+    link::{SpaceLink, SpaceLinkKind},
     server::{Hosting, ServerToken},
     wire::TICKET_VERSION,
 };

@@ -59,6 +59,19 @@ pub enum WriteAccess {
     All,
     /// Revoked: only these.
     UpTo(Cut),
+    /// None, and they are deleted instead of being set aside (`ROS-24`). Only a roster says so.
+    Erased,
+}
+
+impl WriteAccess {
+    /// `None` if all entries count.
+    pub fn into_cut(self) -> Option<Cut> {
+        match self {
+            Self::All => None,
+            Self::UpTo(cut) => Some(cut),
+            Self::Erased => Some(Cut::default()),
+        }
+    }
 }
 
 /// A cursor that walks back along the chain that a revocation preserves (`ENT-210`). It points at

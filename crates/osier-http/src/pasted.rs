@@ -10,9 +10,13 @@ use crate::{
 };
 
 pub(crate) fn ticket(text: &str) -> ApiResult<Ticket> {
-    if let Ok(link) = text.parse::<SpaceLink>() {
-        let error = format!("this is a link to the closed space {:?}", link.name());
-        return Err(is_for_a_space(error));
+    match text.parse::<SpaceLink>() {
+        Ok(link) => {
+            let error = format!("this is a link to the closed space {:?}", link.name());
+            return Err(is_for_a_space(error));
+        }
+        Err(error) if SpaceLink::is_labelled(text) => return Err(invalid("")(error)),
+        Err(_) => {}
     }
     if text.parse::<ServerToken>().is_ok() {
         let hint = by_platform(

@@ -36,6 +36,8 @@ pub enum Amendment {
         dropped: RecordHash,
         proposal: Proposal,
     },
+    /// The erasure in this record stops counting, because a dropped record had removed its signer.
+    Reinstate(RecordHash),
 }
 
 /// What waits for a person, because a thief may have asked for it.

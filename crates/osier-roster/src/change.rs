@@ -79,6 +79,16 @@ pub enum Change {
     },
     /// Stops telling members of the losses that were declared so far.
     DismissLoss,
+    Erase(Erased),
+}
+
+/// What an erasure deletes on every node (`ROS-24`).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Erased {
+    /// All that a former member has written, in every topic.
+    Member(MemberId),
+    /// One that was removed.
+    Topic(TopicId),
 }
 
 /// A link's consent that one device joins. It names the request's base, because it stays in the roster, where a
@@ -137,6 +147,11 @@ impl Change {
                 | Self::ReplaceRecovery(_)
                 | Self::Invite { .. }
         )
+    }
+
+    /// Whether it destroys content, and so must not count on a thief's word (`CLO-17`).
+    pub(crate) const fn is_retraction(&self) -> bool {
+        matches!(self, Self::Retract { .. } | Self::Erase(_))
     }
 
     /// Checks what needs no roster.

@@ -31,7 +31,7 @@ mod signatures;
 mod term;
 
 pub use amendment::{Amendment, Beyond, Proposal, Revision};
-pub use change::{Change, NewTopic, Readers, Server, Voucher, Writers};
+pub use change::{Change, Erased, NewTopic, Readers, Server, Voucher, Writers};
 pub use exchange::{Exchange, Handover, LinkProof, Submission};
 pub use grant::Grant;
 pub use journal::{JournalDamaged, Staged};

@@ -10,16 +10,22 @@ pub const KEYS_MAX: usize = 4_096;
 /// One member's live devices and open device links, so that no member can use up [`KEYS_MAX`].
 pub const MEMBER_DEVICES_MAX: usize = 32;
 
-/// A newcomer downloads and checks every record. Beyond this, only terms, expiries, removals and the requests of
-/// the owner's recovery link are accepted, so that a full roster can still remove a member.
+/// Of a roster that is not upgraded. Beyond this, only terms, expiries, removals, the upgrade and the requests of the
+/// owner's recovery link are accepted. An upgraded one has no such limit, which would end its space for good.
 pub const RECORDS_MAX: usize = 65_536;
 
-/// How often one member can open a device link, and how often it can use or replace its recovery link, so that no
-/// member can use up [`RECORDS_MAX`]. A browser that is evicted every week lasts for 19 years.
+/// How often one member can open a device link, and how often it can use or replace its recovery link, because a
+/// newcomer downloads and checks every record. A browser that is evicted every week lasts for 19 years.
 pub const MEMBER_ADDITIONS_MAX: u32 = 1_024;
 
+/// How many of each the sequencer of an upgraded space takes at once: twice what a member can have of devices.
+pub const MEMBER_ADDITIONS_BURST: u64 = 64;
+
+/// After those, it takes one in this time. Unlike the other limits, these two are not part of the format.
+pub const MEMBER_ADDITION_INTERVAL_MS: u64 = 12 * 60 * 60 * 1_000;
+
 /// How often the cuts of one member's devices are revised before an admin has to decide. A member that passes on what its
-/// removed device goes on writing could otherwise use up [`RECORDS_MAX`].
+/// removed device goes on writing could otherwise add records without end.
 pub const MEMBER_REVISIONS_MAX: usize = 1_024;
 
 /// The spans of all cuts in one record. That is one for each of a member's devices in each topic.

@@ -89,7 +89,7 @@ pub enum Refusal {
     )]
     NotHandedOver,
     #[error(
-        "by the rules of release 0.3.0, which this space still has, that would hide delivered messages; the owner must upgrade the space first (`osier space upgrade`)"
+        "by the rules of release 0.3.0, which this space still has, that cannot be done, or would hide delivered messages; the owner must upgrade the space first (`osier space upgrade`)"
     )]
     NeedsUpgrade,
     #[error("the number of messages that are set aside is {0}; confirm that number")]
@@ -97,12 +97,20 @@ pub enum Refusal {
     #[error(
         "the return of the device {} would erase what other devices wrote, because it has retractions that do not count now; keep it removed and give it a new data folder, or have an admin take them first", .0.short())]
     WouldErase(NodeId),
+    #[error("only what has been removed from the space can be deleted; remove it first")]
+    NotRemoved,
+    #[error(
+        "this device was removed together with all that it wrote, and cannot return; join with a new data folder, or in a browser after clearing the site's data"
+    )]
+    DeviceErased,
+    #[error("there have been too many {0} lately; try again in 12 hours")]
+    TooOften(Limited),
 }
 
 /// What a limit counts (`ROS-13`). The order of variants is the wire format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Limited {
-    #[error("records")]
+    #[error("records, which the owner lifts with `osier space upgrade`,")]
     Records,
     #[error("devices and open links")]
     Keys,

@@ -9,14 +9,18 @@
 //! | `amend` | whether an amendment may follow, and what it does |
 //! | `carry` | the same for what comes from a dropped branch |
 //! | `dispute` | what follows from a retraction that a thief may have made |
+//! | `erasure` | whether a former member's entries or a removed topic may be deleted |
+//! | `additions` | how many records a member can add by itself |
 //! | `access` | who reads and who writes |
 
 mod access;
+mod additions;
 mod admission;
 mod amend;
 mod carry;
 mod dispute;
 mod enact;
+mod erasure;
 mod manage;
 mod own;
 mod signer;
@@ -27,16 +31,19 @@ use std::{
     ops::Range,
 };
 
-use osier_core::{EntryHash, LinkKey, MemberId, NodeId, RecordHash, Timestamp, TopicId};
+use osier_core::{
+    EntryHash, LinkKey, MemberId, NodeId, RecordHash, SpaceLinkKind, Timestamp, TopicId,
+};
 
 pub use self::amend::DeclaredLoss;
 use self::{
+    additions::Additions,
     amend::{EndedWriter, Suspension},
     signer::Signer,
 };
 use crate::{
     amendment::Proposal,
-    change::{Change, Readers, Writers},
+    change::{Change, Erased, Readers, Writers},
     grant::Grant,
     limit::{KEYS_MAX, RECORDS_MAX},
     record::{Body, DeviceCut, Record},
@@ -90,6 +97,7 @@ pub struct Roster {
     revisions: BTreeMap<MemberId, usize>,
     /// The nodes that were found to run an earlier release, and whether they still do.
     outdated: BTreeMap<NodeId, bool>,
+    erasures: BTreeMap<Erased, RecordHash>,
     /// How many of the devices are live, so that a join need not count them.
     device_count: usize,
 }
@@ -111,8 +119,8 @@ pub struct Member {
     /// Likewise, but only by its recovery link.
     last_by_recovery: Place,
     /// These two are counted apart, so that a stolen device cannot use up the recovery link.
-    device_links: u32,
-    recoveries: u32,
+    device_links: Additions,
+    recoveries: Additions,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -268,7 +276,8 @@ impl Roster {
             Signer::Manager(member) => self.permit_management(member, request.change())?,
         };
         // A full roster must still be able to remove a member, which may take the upgrade.
-        if removals.is_empty()
+        if !self.is_upgraded()
+            && removals.is_empty()
             && !self.is_owners_recovery(request)
             && *request.change() != Change::Upgrade
         {
@@ -409,6 +418,13 @@ impl Roster {
         self.member_of(device).or(as_stray)
     }
 
+    /// With those that were removed.
+    pub fn all_devices(&self) -> impl Iterator<Item = (NodeId, MemberId)> + '_ {
+        self.devices
+            .iter()
+            .map(|(node, device)| (*node, device.member))
+    }
+
     /// All devices that a member has had.
     pub fn devices_of(&self, member: MemberId) -> impl Iterator<Item = NodeId> + '_ {
         let devices = self.devices.iter();
@@ -436,6 +452,17 @@ impl DeviceState {
             Self::Live => None,
             Self::Removed(place) | Self::Disowned(place) => Some(place),
         }
+    }
+}
+
+impl LinkKind {
+    pub const fn is(self, kind: SpaceLinkKind) -> bool {
+        matches!(
+            (self, kind),
+            (Self::Invite { .. }, SpaceLinkKind::Invite)
+                | (Self::Device, SpaceLinkKind::Device)
+                | (Self::Recovery, SpaceLinkKind::Recovery)
+        )
     }
 }
 

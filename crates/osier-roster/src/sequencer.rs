@@ -44,6 +44,7 @@ impl Sequencer<'_> {
         let roster = self.log.roster();
         let cuts = cuts_of(&roster.permit(request, self.now)?.writers, cut_of);
         self.require_distinct_name(request.change())?;
+        roster.require_rest(request, self.now)?;
         let place = (roster.head(), self.now);
         let record = Record::of_change(self.secret, place, request.clone(), cuts);
         if record.is_extended() && !roster.is_upgraded() {

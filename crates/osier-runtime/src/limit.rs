@@ -85,8 +85,9 @@ pub(crate) const UNVERIFIED_SHARE: usize = 4;
 /// Sync connections per peer, since older ones may still carry sessions. Evicts the oldest.
 pub(crate) const CONNECTIONS_PER_PEER_MAX: usize = 4;
 
-/// Inbound streams awaiting their hello or the engine's decision. Further ones are reset.
-pub(crate) const ASKS_WAITING_MAX: usize = 1024;
+/// One connection's inbound streams that await their hello or the engine's decision. Further ones
+/// wait in QUIC. A limit for all connections would let a few silent peers lock the others out.
+pub(crate) const ASKS_PER_CONNECTION_MAX: usize = 32;
 
 /// Concurrent downloads from buckets, each of which buffers tens of MiB. Further ones wait.
 pub(crate) const DOWNLOADS_MAX: usize = 4;
@@ -106,8 +107,24 @@ pub(crate) const GOSSIP_STREAMS_PER_CONNECTION_MAX: u32 = 1024;
 /// so that any number of topics fits a peer's limit.
 pub(crate) const GOSSIP_STREAMS_KEPT_MAX: usize = 512;
 
-/// QUIC receive window per connection: six full stream windows.
-pub(crate) const CONNECTION_WINDOW_BYTES: u32 = 8 * 1024 * 1024;
+/// QUIC's default receive window of a stream, which a download on a slow link keeps full.
+const STREAM_WINDOW_BYTES: usize = 1_250_000;
+
+/// The send and receive window of a sync connection. It has room beside all downloads that one peer can
+/// have, or nothing else could be written until those have moved on.
+pub(crate) const SYNC_WINDOW_BYTES: u32 = 28 * 1024 * 1024;
+
+// QUIC returns credit in eighths of the window.
+const _: () = assert!(
+    (osier_sync::limit::SESSIONS_PER_PEER_MAX + 2) * STREAM_WINDOW_BYTES
+        < SYNC_WINDOW_BYTES as usize / 8 * 7
+);
+
+/// The receive window of a gossip connection.
+pub(crate) const GOSSIP_WINDOW_BYTES: u32 = 8 * 1024 * 1024;
+
+/// A sync session that has sent this much is a download, and goes after all other streams.
+pub(crate) const DOWNLOAD_BYTES_MIN: usize = 64 * 1024;
 
 /// How long packets may wait in the buffers of a path before a connection sends fewer. Every request
 /// beside a download waits that long too. Most routers drop packets sooner, which leaves it to Cubic.

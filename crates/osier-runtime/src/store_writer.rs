@@ -26,8 +26,7 @@ pub(crate) struct StoreWriter {
     /// Topics with unreported changes to their forks.
     forked: BTreeSet<TopicId>,
     eraser: Eraser,
-    /// Only if topics have a limit.
-    sizes: Option<TopicSizes>,
+    sizes: TopicSizes,
     /// As the engine knows it.
     cache_limit: Option<u64>,
 }
@@ -35,13 +34,8 @@ pub(crate) struct StoreWriter {
 impl CommitWriter for StoreWriter {
     fn write(&mut self, commits: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError> {
         let transaction = Transaction::new(commits);
-        if let Some(sizes) = &mut self.sizes {
-            sizes.admit(
-                &self.store,
-                commits,
-                self.store.urgency(transaction.batch()),
-            )?;
-        }
+        let urgency = || self.store.urgency(transaction.batch());
+        self.sizes.admit(&self.store, commits, urgency)?;
         let reports = self.committer.write(&transaction, self.now_ms())?;
         for report in reports.iter().flatten() {
             if !report.forked.is_empty() || !report.removed.is_empty() {
@@ -134,7 +128,7 @@ impl StoreWriter {
     /// The clock is needed for retention by age.
     pub(crate) fn new(store: Store, clock: Clock, topic_bytes_max: Option<u64>) -> Self {
         Self {
-            sizes: topic_bytes_max.map(TopicSizes::new),
+            sizes: TopicSizes::new(topic_bytes_max),
             cache_limit: None,
             committer: Committer::new(store.clone(), PRUNE_EVERY_ENTRIES),
             eraser: Eraser::new(store.clone()),

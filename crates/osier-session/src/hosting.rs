@@ -19,7 +19,7 @@ pub struct HostRequest {
 pub enum HostRefusal {
     #[error("it has not issued this token; ask its operator for one")]
     UnknownToken,
-    #[error("the token has expired; ask its operator for a new one")]
+    #[error("the token has expired or was withdrawn; ask its operator for a new one")]
     Expired,
     #[error("it keeps as many spaces as the token allows; ask its operator for another")]
     UsedUp,

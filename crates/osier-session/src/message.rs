@@ -13,12 +13,13 @@ use crate::{
     checkpoints::Checkpoints,
     excerpt::{Counts, ExcerptMarker, Extent, Query, QueryEnd},
     hosting::{HostRefusal, HostRequest},
-    marker::{HistorySyncComplete, HistorySyncCompleteV1, HistorySyncFailed},
+    marker::{FailureReason, HistorySyncComplete, HistorySyncCompleteV1, HistorySyncFailed},
     offer::Offer,
     peer_address::PeerAddress,
     refresh::{ChainSpan, Receipt, Refresh, RefreshMarker, SpanContent},
     roster::RosterPart,
     screen::{ScreenChange, ScreenRequest},
+    session::Interruption,
     subscription::{Listing, Notice, Update},
     version::{RequestKind, STORE_RETRY_AFTER_MS},
 };
@@ -152,6 +153,18 @@ impl Message {
 }
 
 impl Refuse {
+    /// Tells the client of a displaced request that the provider is still there (`SES-34`).
+    pub(crate) const fn if_displaced(request: RequestId, why: &Interruption) -> Option<Self> {
+        match *why {
+            Interruption::Cancelled(FailureReason::Overloaded { retry_after_ms }) => Some(Self {
+                request,
+                reason: RefuseReason::Overloaded,
+                retry_after_ms,
+            }),
+            _ => None,
+        }
+    }
+
     pub(crate) const fn store_error(request: RequestId) -> Self {
         Self {
             request,

@@ -254,8 +254,9 @@ impl Session for RosterStream {
             Unsent::Message(_) => 0,
             Unsent::Records { rest, .. } => rest.len(),
         };
-        // A peer could ask for the whole roster again and again, and read none of it.
-        let records: usize = self.unsent.iter().map(records_in).sum();
+        // A peer could ask for the whole roster again and again, and read none of it. One copy may have any length.
+        let counts = self.unsent.iter().map(records_in);
+        let records = counts.clone().sum::<usize>() - counts.max().unwrap_or(0);
         if self.unsent.len() >= ROSTER_MESSAGES_UNSENT_MAX || records > RECORDS_MAX {
             return self.end(ClientEnd::Silent, ProviderEnd::Silent);
         }

@@ -179,6 +179,8 @@ knobs! {
     values: 0,
     /// Times that an application counts its unread messages.
     counts: 0,
+    /// The percentage of an admin's deeds that delete all of a removed member, while there is one.
+    erasures: 0,
     /// Whether each device of a closed space keeps a timeline open in each topic.
     windows: 0,
     /// With 1, the topics are those of a closed space whose servers are members' devices. With 2, its servers are no
@@ -236,6 +238,9 @@ impl Knobs {
         if rng.chance(45) {
             knobs.losses = rng.range(4, 5).div_ceil(knobs.rounds);
             knobs.fault_s = knobs.fault_s.max(8 * knobs.losses);
+        }
+        if setting == Setting::ClosedSpace && rng.chance(25) {
+            knobs.erasures = rng.range(20, 80);
         }
         knobs
     }

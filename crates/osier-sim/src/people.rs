@@ -3,7 +3,7 @@
 use std::num::NonZeroU32;
 
 use osier_core::{LinkKey, Role};
-use osier_roster::{Beyond, Change, Handover, Readers, Writers};
+use osier_roster::{Beyond, Change, Erased, Handover, Readers, Writers};
 use osier_session::{Lsn, is_message};
 use osier_sync::{Input, RosterCommand, change_to_add_archive};
 
@@ -134,6 +134,19 @@ impl World {
             return;
         };
         let roster = log.roster();
+        let removed = roster
+            .all_devices()
+            .map(|(_, member)| member)
+            .find(|member| {
+                roster.member(*member).is_none()
+                    && !roster.erasures().contains_key(&Erased::Member(*member))
+            });
+        if let Some(member) = removed.filter(|_| self.knobs.erasures > 0)
+            && self.rng.people.chance(self.knobs.erasures)
+        {
+            self.call(admin, request(Change::Erase(Erased::Member(member))));
+            return;
+        }
         let thief = self
             .space()
             .stolen

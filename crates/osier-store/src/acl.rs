@@ -29,7 +29,7 @@ use osier_view::Lsn;
 
 use self::walk::Walk;
 use crate::{
-    cache::kept,
+    cache::{kept, screen},
     commit,
     commit::{
         batch::{CommittedTopic, InsertOutcome, TopicBatch},
@@ -130,6 +130,7 @@ fn apply<'b>(
         }
     }
     for id in erased.iter().filter(|id| authors[id].access_changed) {
+        screen::remove_author(topic, *id)?;
         for entry in quarantine::entries(topic.tables, topic.no, *id)? {
             quarantine::remove(topic.tables, topic.no, &entry)?;
             retraction::mark_unscrubbed(topic)?;

@@ -63,7 +63,10 @@ pub use osier_view::{LogRow, Lsn, View, ViewError};
 pub use retention::{FUTURE_SLACK_MS, PruneReport, Retention, Unreplicated, Unseen};
 pub use snapshot::Snapshot;
 pub use store::Store;
-pub use topic::{TOPIC_RECORD_BYTES_MAX, TopicRecord, leftover::Leftover, roster::SpaceNote};
+pub use topic::{
+    TOPIC_RECORD_BYTES_MAX, TopicRecord, hosting::TokenRecord, leftover::Leftover,
+    roster::SpaceNote,
+};
 
 pub use self::{
     commit::batch::{Batch, Committed, CommittedTopic, InsertOutcome},

@@ -57,6 +57,8 @@ pub(crate) struct Inner {
     pub(crate) scrub_flag: AtomicBool,
     /// See [`Store::take_retraction_flag`].
     pub(crate) retraction_flag: AtomicBool,
+    /// See [`Store::hosting_version`].
+    pub(crate) hosting_version: AtomicU64,
     /// See [`Store::topics_version`].
     pub(crate) topics_version: AtomicU64,
     path: PathBuf,
@@ -114,6 +116,7 @@ impl Store {
             write_behind,
             scrub_flag: AtomicBool::new(false),
             retraction_flag: AtomicBool::new(false),
+            hosting_version: AtomicU64::new(0),
             topics_version: AtomicU64::new(0),
             path,
             id,

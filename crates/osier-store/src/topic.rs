@@ -11,6 +11,7 @@
 //! | `note` | completeness, ledgers and known peers |
 
 pub(crate) mod control;
+pub(crate) mod hosting;
 pub(crate) mod leftover;
 pub(crate) mod note;
 mod read_mark;

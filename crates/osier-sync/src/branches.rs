@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use osier_core::{
-    Control, Cut, EntryHash, Manifest, NodeId, Seq, SpaceTopic, Timestamp, WriteAccess, Writing,
+    Control, Cut, EntryHash, Manifest, NodeId, Seq, SpaceTopic, Timestamp, Writing,
     limit::SPACE_TOPICS_MAX,
 };
 use osier_session::{Lsn, View, ViewError, stored_entry, tips_of};
@@ -259,10 +259,8 @@ impl Record {
     }
 
     fn cut(&self) -> Option<Cut> {
-        match self.control.leave()? {
-            (_, WriteAccess::UpTo(cut)) => Some(cut),
-            (_, WriteAccess::All) => None,
-        }
+        let (_, access) = self.control.leave()?;
+        access.into_cut()
     }
 
     const fn is_revocation(&self) -> bool {

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use osier_core::{Duration, Instant, KeyCache, NodeId, NodeSecret, Timestamp, TopicId};
-use osier_session::Notice;
+use osier_session::{FailureReason, Notice};
 use osier_status::CommandError;
 use rand_chacha::ChaCha20Rng;
 use rand_core::Rng;
@@ -11,9 +11,11 @@ use rand_core::Rng;
 use crate::{
     budget::CacheBudget,
     input::{BatchId, CommandId, SessionKey},
+    limit::OVERLOADED_RETRY_MS,
     output::{Output, Reply},
     routes::{Route, Routes, Side},
     schedule::{Schedule, TopicTimer},
+    shares::Holder,
 };
 
 /// The current time, plus the randomness, keys, timers and outbox that all topics share.
@@ -78,7 +80,7 @@ impl Context<'_> {
     /// Cancels a session, whose end is then not reported.
     pub(crate) fn abandon_session(&mut self, key: SessionKey) {
         self.routes.forget_session(key);
-        let reason = osier_session::FailureReason::Cancelled;
+        let reason = FailureReason::Cancelled;
         self.push(Output::CancelSession { key, reason });
     }
 
@@ -89,6 +91,20 @@ impl Context<'_> {
     pub(crate) fn next_session(&mut self, peer: NodeId, side: Side) -> SessionKey {
         let topic = self.topic;
         self.routes.next_session(Route { topic, peer, side })
+    }
+
+    /// Like [`Self::next_session`], for a request that [has a place](Routes::has_place).
+    pub(crate) fn serve(&mut self, side: Side, (client, holder): (NodeId, Holder)) -> SessionKey {
+        let key = self.next_session(client, side);
+        if let Some(displaced) = self.routes.take_place(side, key, holder, self.now) {
+            self.push(Output::CancelSession {
+                key: displaced,
+                reason: FailureReason::Overloaded {
+                    retry_after_ms: OVERLOADED_RETRY_MS,
+                },
+            });
+        }
+        key
     }
 
     /// Whether the events of a stream still reach this topic, as those of `side`. A part that waits for any other stream

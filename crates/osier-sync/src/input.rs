@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use bytes::Bytes;
 use osier_core::{
     Entry, EntryHash, ForkProof, Forks, Head, Kind, NodeId, OrderKey, RecordHash, Role, Seq,
-    SessionId, Ticket, Timestamp, TopicId, TopicNotes, Verified, WriteKey,
+    SessionId, Ticket, Timestamp, TokenId, TopicId, TopicNotes, Verified, WriteKey,
 };
 use osier_policy::{AccessList, Rank, Rule};
 use osier_roster::{Exchange, Log, Revision};
@@ -377,6 +377,10 @@ pub enum DiskError {
     Full(String),
     #[error("the topic has reached its limit of {0} bytes")]
     TopicFull(u64),
+    #[error(
+        "the spaces of server token {0} have reached their limit of {1} bytes, which `osier space limit-token` changes"
+    )]
+    TokenFull(TokenId, u64),
     #[error("{0}")]
     Other(String),
 }
@@ -385,6 +389,7 @@ impl From<&DiskError> for CommandError {
     fn from(error: &DiskError) -> Self {
         match error {
             DiskError::Full(cause) => Self::DiskFull(cause.clone()),
+            DiskError::TokenFull(..) => Self::DiskFull(error.to_string()),
             DiskError::TopicFull(most) => Self::TopicFull(*most),
             DiskError::Other(cause) => Self::Disk(cause.clone()),
         }

@@ -54,6 +54,7 @@ mod routes;
 mod schedule;
 mod sequence;
 mod session_driver;
+mod shares;
 mod sleep;
 mod space;
 mod timeline;
@@ -83,6 +84,7 @@ pub use output::{
     AdmitSession, Commit, ControlRecord, OpenSession, Output, Pruning, ReadBucket, Reply, Request,
 };
 pub use outranked::Outranked;
+pub use reason::roster_refusal;
 pub use review::Reviewed;
 pub use session_driver::{Capacity, SessionAction, SessionCommand, SessionDriver, SessionInput};
 pub use sleep::has_slept;

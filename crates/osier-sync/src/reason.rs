@@ -172,7 +172,7 @@ pub(crate) fn halted(halt: Halt) -> RosterError {
     RosterError::Halted(text.to_owned())
 }
 
-pub(crate) fn roster_refusal(refusal: &Refusal) -> RosterError {
+pub fn roster_refusal(refusal: &Refusal) -> RosterError {
     let text = refusal.to_string();
     match refusal {
         Refusal::LinkClosed(_) | Refusal::UnknownLink => RosterError::LinkClosed(text),
@@ -183,6 +183,7 @@ pub(crate) fn roster_refusal(refusal: &Refusal) -> RosterError {
         | Refusal::NotRecoveryLink
         | Refusal::NotOwnerKey
         | Refusal::DeviceRemoved
+        | Refusal::DeviceErased
         | Refusal::DeviceBound(_) => RosterError::NotPermitted(text),
         Refusal::Stale
         | Refusal::Busy

@@ -6,7 +6,9 @@ use osier_core::{Duration, Instant, LinkKey, NodeId, TopicId};
 
 use crate::{
     input::{BatchId, SessionKey},
+    limit,
     output::Request,
+    shares::{Holder, Shares},
 };
 
 #[derive(Debug, Clone, Copy)]
@@ -55,6 +57,8 @@ pub(crate) struct Routes {
     sessions: BTreeMap<SessionKey, Route>,
     /// The sessions of each side, with one peer and with all. An archive has tens of thousands.
     counts: BTreeMap<(Side, Option<NodeId>), usize>,
+    /// The sessions that this node serves, apart from those that are displaced and have yet to end.
+    shares: BTreeMap<Side, Shares>,
     batches: BTreeMap<BatchId, TopicId>,
     /// The peers that have been sent each link's proof. Only this node's own calls add to it. It is not kept with the
     /// space, because a connection can outlast that.
@@ -72,6 +76,20 @@ impl Side {
             Request::Delivery(_) => Self::Delivery,
             Request::Offer { .. } => Self::Offerer,
             Request::Roster(_) => Self::Roster,
+        }
+    }
+
+    /// How many sessions this node serves on this side, in all and to one peer.
+    const fn places(self) -> (usize, usize) {
+        match self {
+            Self::Publisher => (
+                limit::SUBSCRIPTIONS_SERVED_MAX,
+                limit::SUBSCRIPTIONS_PER_PEER_MAX,
+            ),
+            Self::Refresher => (limit::REFRESHES_SERVED_MAX, limit::CACHES_MAX),
+            Self::Responder => (limit::EXCERPTS_SERVED_MAX, limit::EXCERPTS_PER_PEER_MAX),
+            Self::Collector => (limit::OFFERS_SERVED_MAX, limit::SESSIONS_PER_PEER_MAX),
+            _ => (limit::SESSIONS_SERVED_MAX, limit::SESSIONS_PER_PEER_MAX),
         }
     }
 }
@@ -107,6 +125,9 @@ impl Routes {
         let Some(route) = self.sessions.remove(&key) else {
             return;
         };
+        if let Some(shares) = self.shares.get_mut(&route.side) {
+            shares.release(key);
+        }
         for peer in [None, Some(route.peer)] {
             match self.count(route.side, peer) {
                 0 | 1 => self.counts.remove(&(route.side, peer)),
@@ -115,9 +136,38 @@ impl Routes {
         }
     }
 
-    /// Counts the inbound sessions of one client, or of all.
-    pub(crate) fn served(&self, client: Option<NodeId>) -> usize {
-        self.count(Side::Provider, client)
+    /// Whether a client's request can be served, if need be by displacing a session.
+    pub(crate) fn has_place(
+        &self,
+        side: Side,
+        (client, holder): (NodeId, Holder),
+        now: Instant,
+    ) -> bool {
+        let (all_max, per_peer_max) = side.places();
+        let is_free = |shares: &Shares| {
+            shares.taken() < all_max || shares.displaced_by(holder, now).is_some()
+        };
+        self.count(side, Some(client)) < per_peer_max && self.shares.get(&side).is_none_or(is_free)
+    }
+
+    /// Counts a session against its holder's share. Returns the one that it displaces.
+    pub(crate) fn take_place(
+        &mut self,
+        side: Side,
+        key: SessionKey,
+        holder: Holder,
+        now: Instant,
+    ) -> Option<SessionKey> {
+        let shares = self.shares.entry(side).or_default();
+        let mut displaced = None;
+        if shares.taken() >= side.places().0 {
+            displaced = shares.displaced_by(holder, now);
+        }
+        if let Some(displaced) = displaced {
+            shares.release(displaced);
+        }
+        shares.take(key, holder, now);
+        displaced
     }
 
     /// Counts the sessions in which this node has this side, with one peer or with all.

@@ -72,6 +72,10 @@ impl Topic {
         Ok(self.buckets().archive(to).await?)
     }
 
+    pub(crate) async fn delete_bucket_copy(&self) -> Result<()> {
+        Ok(self.buckets().delete_copy().await?)
+    }
+
     /// Undoes [`Topic::archive`], and returns the former destination. Its objects stay.
     ///
     /// # Errors

@@ -156,8 +156,8 @@ pub use osier_bucket::{
 pub use osier_core::{
     Away, Coverage, DropReason, Duration, Entry, EntryHash, EntryHeader, ForkProof, Forks,
     IdTextInvalid, Instant, Item, ItemHash, Kind, LinkKey, Malformed, Manifest, MemberId, NodeId,
-    OrderKey, Role, Seq, ServerToken, SessionId, SpaceLink, SpaceTopic, StateHash, Ticket,
-    TicketInvalid, TicketKind, Timestamp, TopicId, TopicSecret, Verified, Writing,
+    OrderKey, Role, Seq, ServerToken, SessionId, SpaceLink, SpaceLinkKind, SpaceTopic, StateHash,
+    Ticket, TicketInvalid, TicketKind, Timestamp, TokenId, TopicId, TopicSecret, Verified, Writing,
 };
 pub use osier_policy::{
     Phase as SessionPhase, Rank, RankTextInvalid, Rule, RuleTextInvalid, Shortfall, SpaceVerdict,
@@ -187,10 +187,10 @@ pub use self::{
     page::{Order, Page, TimeMark, TimeMarkTextInvalid},
     position::{Position, PositionTextInvalid},
     space::{
-        GrantScope, Halt, IncompleteTopic, Invite, LostChange, Member, MemberRole, Membership,
-        Roster, RosterTopic, RosterWatch, SetAside, Space, SpaceCompletion, SpaceCursor,
-        SpaceEvent, SpaceMember, SpaceMessage, SpaceMessageWatch, SpaceState, SpaceUpdate,
-        SpaceWatch, UnreadTopic, UnreadUpdate, UnreadWatch,
+        GrantScope, Halt, IncompleteTopic, Invite, IssuedToken, LostChange, Member, MemberRole,
+        Membership, Roster, RosterTopic, RosterWatch, SetAside, Space, SpaceCompletion,
+        SpaceCursor, SpaceEvent, SpaceMember, SpaceMessage, SpaceMessageWatch, SpaceState,
+        SpaceUpdate, SpaceWatch, UnreadTopic, UnreadUpdate, UnreadWatch,
     },
     stream::Watch,
     timeline::{

@@ -131,7 +131,7 @@ impl Topic {
             || author == self.inner.id();
         if !is_own && self.is_closed() {
             return Err(Error::invalid(
-                "in a closed space, an admin retracts one message at a time, because each is a record of the roster",
+                "in a closed space, an admin retracts single messages, or removes the member with all that it wrote (`osier space remove-member --retract`)",
             ));
         }
         if !is_own {

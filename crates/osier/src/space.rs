@@ -19,8 +19,8 @@ use std::{
 
 pub(crate) use closed::check_closed_ticket;
 pub use closed::{
-    Halt, Invite, LostChange, Member, MemberRole, Membership, Roster, RosterAccess, RosterTopic,
-    RosterWatch, SetAside,
+    Halt, Invite, IssuedToken, LostChange, Member, MemberRole, Membership, Roster, RosterAccess,
+    RosterTopic, RosterWatch, SetAside,
 };
 pub use completion::{IncompleteTopic, SpaceCompletion};
 pub use cursor::SpaceCursor;

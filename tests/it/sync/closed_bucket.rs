@@ -30,13 +30,13 @@ fn member_count(roster: &Value) -> usize {
     roster["members"].as_array().unwrap().len()
 }
 
-fn archive_club(server: &Node, url: &str) {
+pub(super) fn archive_club(server: &Node, url: &str) {
     for name in ["club", "general"] {
         server.ok(&["archive", name, url]);
     }
 }
 
-fn offload_general(server: &Node, bucket: &Path) {
+pub(super) fn offload_general(server: &Node, bucket: &Path) {
     archive_club(server, &arg(bucket));
     let ticket = server.ticket("general");
     server.ok(&[
@@ -52,7 +52,7 @@ fn offload_general(server: &Node, bucket: &Path) {
 }
 
 /// A new data folder with what the bucket has for the key in `lost`.
-fn restored(lost: &Folder, url: &str) -> (Folder, Value) {
+pub(super) fn restored(lost: &Folder, url: &str) -> (Folder, Value) {
     let folder = Folder::new();
     let key = arg(&lost.path().join("key"));
     let report = json(&folder.path(), &["restore", url, "--key", &key]);

@@ -7,7 +7,7 @@ use osier_runtime::{random_bytes, wall_clock};
 use tokio::time::timeout;
 
 use super::{BucketUrl, Destination, ServiceError, TopicBuckets, error::Result, upload::Sent};
-use crate::{BucketError, Manifest, Uploaded};
+use crate::{BucketError, Manifest, TopicCopy, Uploaded};
 
 /// How long a move waits for the bucket that it leaves.
 const MOVE_TIME_MAX: Duration = Duration::from_secs(10);
@@ -124,6 +124,20 @@ impl TopicBuckets {
         if !matches!(recorded.await, Ok(Ok(()))) {
             tracing::warn!(topic = ?self.id(), "the former bucket does not say that it is outdated");
         }
+    }
+
+    /// Deletes what this node has uploaded of the topic, if it has a destination.
+    pub async fn delete_copy(&self) -> Result<()> {
+        let Some(to) = self.destination()? else {
+            return Ok(());
+        };
+        let uploads = self.uploads();
+        let _running = uploads.sent.lock().await;
+        self.require_present(&to)?;
+        let buckets = &self.buckets;
+        let bucket = buckets.client(&(to.url.0, buckets.settings.credentials()))?;
+        let copy = TopicCopy::for_node(&bucket, &self.ticket, buckets.me, &buckets.secret)?;
+        Ok(copy.delete().await?)
     }
 
     /// Undoes [`Self::archive`], and returns the former destination.

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, pin::pin, sync::Arc, time::Duration};
 
-use osier_core::{Completeness, Control, TopicId, WriteAccess, Writing};
+use osier_core::{Completeness, Control, TopicId, Writing};
 use osier_runtime::{BucketSnapshot, Health};
 use osier_session::{Source, View, ViewError};
 use osier_status::{BucketOutcome, BucketState, TopicPhase, TopicState};
@@ -360,10 +360,7 @@ impl TopicBuckets {
             );
         }
         let in_force = latest.into_iter().filter_map(|(author, access)| {
-            let WriteAccess::UpTo(cut) = access else {
-                return None;
-            };
-            let last = cut.last().map(|(_, hash)| hash);
+            let last = access.into_cut()?.last().map(|(_, hash)| hash);
             Some(Revocation { author, last })
         });
         Ok(in_force.collect())

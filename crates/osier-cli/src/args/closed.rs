@@ -23,11 +23,16 @@ pub(crate) enum ClosedCommand {
         #[arg(long, value_name = "SPAN")]
         expires: Option<String>,
     },
+    /// Say what an invite, a device link or a recovery link would do, without using it
+    Preview {
+        /// The link; `-` reads it from standard input
+        link: String,
+    },
     /// End an invite; those who have used it stay (admins)
     CloseInvite {
         /// Space: name, id or id prefix
         space: String,
-        /// The invite's key or key prefix, or the link itself
+        /// The invite's key or key prefix, or the link itself; `-` reads it from standard input
         invite: String,
     },
     /// Remove a member with all its devices, and close all invites (admins)
@@ -39,6 +44,9 @@ pub(crate) enum ClosedCommand {
         /// Leave open the invites that others have made; the person can come back with one
         #[arg(long)]
         keep_invites: bool,
+        /// Also delete all that it has written, on every node; the member may be gone already
+        #[arg(long)]
+        retract: bool,
     },
     /// Make a member an admin, or an admin an ordinary member (owner)
     Role {
@@ -76,6 +84,13 @@ pub(crate) enum ClosedCommand {
         /// Space: name, id or id prefix
         space: String,
     },
+    /// Remove one of your other devices from a closed space
+    RemoveDevice {
+        /// Space: name, id or id prefix
+        space: String,
+        /// The device: node id or id prefix
+        device: String,
+    },
     /// Remove all your devices from a closed space, except this one and those named
     KeepDevices {
         /// Space: name, id or id prefix
@@ -107,6 +122,27 @@ pub(crate) enum ClosedCommand {
         /// How long it can be used, such as 90s, 30m, 12h or 7d [default: no limit]
         #[arg(long, value_name = "SPAN")]
         expires: Option<String>,
+        /// The bytes that the entries of its spaces may take together [default: no limit]
+        #[arg(long, value_name = "BYTES")]
+        bytes_max: Option<u64>,
+    },
+    /// List the server tokens that this node has issued, with their spaces and sizes
+    Tokens,
+    /// Limit the bytes that the spaces of a server token take on this node
+    LimitToken {
+        /// The token: id or id prefix, or the token itself; `-` reads it from standard input
+        token: String,
+        /// Beyond this, their new messages stay pending on the members' devices
+        #[arg(required_unless_present = "none")]
+        bytes: Option<u64>,
+        /// Lift the limit
+        #[arg(long, conflicts_with = "bytes")]
+        none: bool,
+    },
+    /// Take no further space with a server token; those that it has brought stay
+    WithdrawToken {
+        /// The token: id or id prefix, or the token itself; `-` reads it from standard input
+        token: String,
     },
     /// Have another node keep a copy of a closed space; it can read every topic (owner)
     AddArchive {

@@ -75,6 +75,9 @@ pub(crate) enum SpaceCommand {
         space: String,
         /// Topic: name, id or id prefix
         topic: String,
+        /// In a closed space: every node deletes the topic for good; it may be removed already (owner)
+        #[arg(long)]
+        delete_history: bool,
     },
     /// Show a space with its topics
     Show {

@@ -5,6 +5,7 @@
 mod link;
 mod members;
 mod notice;
+mod token;
 
 use osier_api::{
     Hex, ReplaceServer, Roster, RosterAction as Action, RosterChange as Change, Space,
@@ -31,6 +32,7 @@ pub(super) fn run(context: &Context, command: ClosedCommand) -> Result {
             uses,
             expires,
         } => return link::invite(context, &space, uses, expires),
+        ClosedCommand::Preview { link } => return link::preview(context, read_secret(link)?),
         ClosedCommand::DeviceLink { space } => return link::device(context, &space),
         ClosedCommand::RecoveryLink {
             space,
@@ -40,25 +42,35 @@ pub(super) fn run(context: &Context, command: ClosedCommand) -> Result {
         ClosedCommand::RecoveryLink { space, replace, .. } => {
             return link::recovery(context, &space, secret(replace)?);
         }
-        ClosedCommand::ServerToken { spaces, expires } => {
-            return link::server_token(context, spaces, expires);
+        ClosedCommand::ServerToken {
+            spaces,
+            expires,
+            bytes_max,
+        } => return token::issue(context, spaces, expires, bytes_max),
+        ClosedCommand::Tokens => return token::list(context),
+        ClosedCommand::LimitToken { token, bytes, .. } => {
+            return token::limit(context, token, bytes);
         }
+        ClosedCommand::WithdrawToken { token } => return token::withdraw(context, token),
         ClosedCommand::ReplaceServer {
             recovery_link,
             token,
         } => return replace_server(context, recovery_link, token),
         ClosedCommand::CloseInvite { space, invite } => {
             let mut change = Change::new(Action::CloseInvite);
-            change.invite = Some(invite);
+            change.invite = Some(read_secret(invite)?);
             (space, change)
         }
         ClosedCommand::RemoveMember {
             space,
             member,
             keep_invites,
+            retract,
         } => {
             let mut change = about(member, Action::RemoveMember);
             change.keep_invites = Some(keep_invites);
+            // A node of an earlier release refuses the field.
+            change.retract = retract.then_some(true);
             (space, change)
         }
         ClosedCommand::Role {
@@ -94,6 +106,11 @@ pub(super) fn run(context: &Context, command: ClosedCommand) -> Result {
         ClosedCommand::KeepDevices { space, devices } => {
             let mut change = Change::new(Action::KeepDevices);
             change.devices = Some(devices);
+            (space, change)
+        }
+        ClosedCommand::RemoveDevice { space, device } => {
+            let mut change = Change::new(Action::RemoveDevice);
+            change.node = Some(device);
             (space, change)
         }
         ClosedCommand::Quit { space } => (space, Change::new(Action::Quit)),
@@ -221,12 +238,20 @@ fn outcome(space: &str, change: &Change, devices: &[Hex], roster: &Roster) -> St
     ]
     .map(|field| field.as_deref().unwrap_or_default());
     match change.action {
-        Action::RemoveMember if roster.invites.is_empty() => {
-            format!("removed {member} from {space}; no invite is open")
-        }
         Action::RemoveMember => {
-            format!("removed {member} from {space}; the person can come back with an open invite")
+            let content = match change.retract {
+                Some(true) => ", with all that it wrote",
+                _ => "",
+            };
+            let invites = match roster.invites[..] {
+                [] => "no invite is open",
+                _ => "the person can come back with an open invite",
+            };
+            format!("removed {member} from {space}{content}; {invites}")
         }
+        Action::RemoveDevice => format!(
+            "removed your device {node} from {space}; if it was stolen, use `osier space keep-devices` too"
+        ),
         Action::SetRole => format!("{member} has the role {role} in {space}"),
         Action::KeepDevices => {
             let kept = own_devices(roster);

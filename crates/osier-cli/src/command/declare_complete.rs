@@ -62,7 +62,7 @@ fn consequence(topic: &Topic) -> String {
          will believe it. Do this only if the nodes that held more are gone for good: until one of \
          them returns, nobody will look for the missing entries.{}",
         topic.entries,
-        topic.name,
+        text::one_line(&topic.name),
         text::list(away).map_or_else(String::new, |away| format!(" Away now: {away}.")),
     )
 }

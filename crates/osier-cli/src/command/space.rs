@@ -71,10 +71,11 @@ pub(crate) fn run(context: &Context, command: SpaceCommand) -> Result {
             }
             Ok(())
         }
-        SpaceCommand::Rm { space, topic } => {
-            let version = context.connect()?.delete(&member_path(&space, &topic))?;
-            show_change(out, &version, &format!("{topic} is not in {space}"))
-        }
+        SpaceCommand::Rm {
+            space,
+            topic,
+            delete_history,
+        } => remove_topic(context, &space, &topic, delete_history),
         SpaceCommand::Show { space } => show(out, &context.connect()?.get(&path(&space))?),
         SpaceCommand::Ticket { space } => {
             let space: Space = context.connect()?.get(&path(&space))?;
@@ -159,6 +160,10 @@ fn join(context: &Context, request: &AddSpace) -> Result {
     let space: Space = node.post("/v1/spaces", request)?;
     let text = match closed::exclusion(&node, &space) {
         Some(why) => format!("took the addresses of space {}. {why}", title(&space)),
+        None if needless.is_some() && request.role.is_none() => format!(
+            "this node is in space {} already, so the link was not used",
+            title(&space)
+        ),
         None => format!(
             "joined space {} as {}",
             title(&space),
@@ -204,6 +209,16 @@ fn new_topic(
     let name = one_line(&topic.name);
     let text = format!("made topic {name} ({}) in {space}", topic.id.short());
     context.out.print(&topic, text)
+}
+
+fn remove_topic(context: &Context, space: &str, topic: &str, delete_history: bool) -> Result {
+    let mut path = member_path(space, topic);
+    let mut done = format!("{topic} is not in {space}");
+    if delete_history {
+        path += "?delete_history=true";
+        done += ", and each node deletes it as soon as it hears of that";
+    }
+    show_change(context.out, &context.connect()?.delete(&path)?, &done)
 }
 
 fn share_grants(context: &Context, space: &str) -> Result {

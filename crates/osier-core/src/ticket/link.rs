@@ -4,7 +4,9 @@ use std::{fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Ticket, TicketInvalid, TicketKind, TopicSecret, pasted, wire::LINK, write_text};
+use super::{
+    PREFIX, Ticket, TicketInvalid, TicketKind, TopicSecret, pasted, wire::LINK, write_text,
+};
 use crate::{
     codec::{Malformed, decode_canonical, encode_canonical},
     domain::Domain,
@@ -15,9 +17,52 @@ use crate::{
 
 /// An invite, a device link or a recovery link. Whoever holds it can use it, so send it privately.
 ///
-/// The space's roster says which kind it is, and whether it is still open.
+/// Its text begins with its [kind](SpaceLink::kind). Only the space's roster says whether it is still open.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SpaceLink(Fields);
+
+/// What a [`SpaceLink`] does to the node that uses it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum SpaceLinkKind {
+    /// Makes it the first device of a new member.
+    Invite,
+    /// Makes it one more device of the member who has made the link. It works once, within ten minutes.
+    Device,
+    /// The same, at any time. Whoever has it is that member.
+    Recovery,
+}
+
+impl SpaceLinkKind {
+    const ALL: [Self; 3] = [Self::Invite, Self::Device, Self::Recovery];
+
+    /// `invite`, `device` or `recovery`.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Invite => "invite",
+            Self::Device => "device",
+            Self::Recovery => "recovery",
+        }
+    }
+
+    /// Release 0.3.0 reads no further field, so a link's kind is in its seed. That keeps 192 random bits.
+    #[doc(hidden)]
+    pub fn seed(self, mut random: [u8; 32]) -> [u8; 32] {
+        let word = self.as_str().as_bytes();
+        random[..TAG_BYTES].fill(0);
+        random[..word.len()].copy_from_slice(word);
+        random
+    }
+
+    /// It precedes the text of release 0.3.0, which finds that inside any other. The whole begins as a ticket does, and
+    /// has only letters and digits, because programs rely on both.
+    fn label(self) -> String {
+        format!("{PREFIX}{}", self.as_str())
+    }
+}
+
+/// The start of a seed that names its kind.
+const TAG_BYTES: usize = 8;
 
 /// The field order is the wire format.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,6 +91,23 @@ impl SpaceLink {
     #[doc(hidden)]
     pub fn secret_of(seed: &[u8; 32]) -> NodeSecret {
         NodeSecret::from_bytes(&Domain::LinkSigning.hash(&[seed]))
+    }
+
+    /// What it will do. A join fails if the roster disagrees. `None` for an invite or a device link of release 0.3.0.
+    pub fn kind(&self) -> Option<SpaceLinkKind> {
+        if self.0.record == RecordHash::first_of(self.space()) {
+            return Some(SpaceLinkKind::Recovery);
+        }
+        let seed = *self.0.seed.as_bytes();
+        SpaceLinkKind::ALL
+            .into_iter()
+            .find(|kind| kind.seed(seed) == seed)
+    }
+
+    /// Whether a text claims to be a link, so that its fault is reported as a link's.
+    #[doc(hidden)]
+    pub fn is_labelled(text: &str) -> bool {
+        labels_in(text).next().is_some()
     }
 
     /// The id of its space.
@@ -101,6 +163,9 @@ impl LinkKey {
 
 impl fmt::Display for SpaceLink {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(kind) = self.kind() {
+            f.write_str(&kind.label())?;
+        }
         write_text(encode_canonical(&self.0), f)
     }
 }
@@ -121,8 +186,20 @@ impl FromStr for SpaceLink {
         if fields.ticket.closed.is_none() || fields.ticket.kind() != Some(TicketKind::Space) {
             return Err(broken("CLO-2: its ticket is that of a closed space"));
         }
-        Ok(Self(fields))
+        let link = Self(fields);
+        if labels_in(text).any(|kind| link.kind() != Some(kind)) {
+            return Err(broken(
+                "CLO-2: it is of the kind that its text begins with; ask for a new link",
+            ));
+        }
+        Ok(link)
     }
+}
+
+fn labels_in(text: &str) -> impl Iterator<Item = SpaceLinkKind> {
+    let (letters, _) = pasted::without_insertions(text);
+    let kinds = SpaceLinkKind::ALL.into_iter();
+    kinds.filter(move |kind| letters.contains(&(kind.label() + PREFIX)))
 }
 
 fn broken(rule: &'static str) -> TicketInvalid {

@@ -13,15 +13,7 @@ const BREAKS_MAX: usize = 256;
 
 /// Returns the content of the first whole ticket.
 pub(super) fn find(pasted: &str) -> Result<Vec<u8>, TicketInvalid> {
-    let mut text = String::with_capacity(pasted.len());
-    let mut breaks = Vec::new();
-    for letter in pasted.chars() {
-        if !is_inserted(letter) {
-            text.push(letter.to_ascii_lowercase());
-        } else if breaks.last() != Some(&text.len()) {
-            breaks.push(text.len());
-        }
-    }
+    let (text, breaks) = without_insertions(pasted);
     let mut error = TicketInvalid::Prefix;
     for (at, _) in text.match_indices(PREFIX).take(STARTS_MAX) {
         error = TicketInvalid::Damaged;
@@ -42,6 +34,20 @@ pub(super) fn find(pasted: &str) -> Result<Vec<u8>, TicketInvalid> {
         }
     }
     Err(error)
+}
+
+/// The text in lower case, and the places at which something was left out.
+pub(super) fn without_insertions(pasted: &str) -> (String, Vec<usize>) {
+    let mut text = String::with_capacity(pasted.len());
+    let mut breaks = Vec::new();
+    for letter in pasted.chars() {
+        if !is_inserted(letter) {
+            text.push(letter.to_ascii_lowercase());
+        } else if breaks.last() != Some(&text.len()) {
+            breaks.push(text.len());
+        }
+    }
+    (text, breaks)
 }
 
 /// Mail wraps long lines, quotes them with `>` and marks soft breaks with `=`. Chat programs add soft

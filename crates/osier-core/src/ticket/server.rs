@@ -8,8 +8,8 @@ use super::{TicketInvalid, pasted, wire::SERVER_TOKEN, write_text};
 use crate::{
     codec::{Malformed, decode_canonical, encode_canonical},
     domain::Domain,
-    envelope::{NodeSecret, Payload, Signed},
-    id::NodeId,
+    envelope::{KeyCache, NodeSecret, Payload, Signed},
+    id::{NodeId, TokenId},
     limit::{TICKET_ADDRESS_BYTES_MAX, TICKET_ADDRESSES_MAX, TICKET_BYTES_MAX},
     time::Timestamp,
 };
@@ -43,6 +43,12 @@ impl Payload for Hosting {
 }
 
 impl ServerToken {
+    /// The id by which its server lists it. `None` if its signature is not valid.
+    pub fn id(&self) -> Option<TokenId> {
+        let hosting = self.0.hosting.clone().verify(&mut KeyCache::new()).ok()?;
+        Some(TokenId::from_bytes(hosting.id))
+    }
+
     #[doc(hidden)]
     pub fn sign(server: &NodeSecret, hosting: &Hosting, addresses: Vec<String>) -> Self {
         Self(Fields {

@@ -2,7 +2,10 @@
 
 use std::fmt::Display;
 
-use osier::{LinkKey, MemberId, NodeId, Roster, SpaceLink, TopicId, TopicLabel};
+use osier::{
+    IssuedToken, LinkKey, MemberId, NodeId, Osier, Roster, RosterTopic, Space, SpaceLink, TokenId,
+    TopicId, TopicLabel,
+};
 
 use super::{PREFIX_DIGITS_MIN, among};
 use crate::{
@@ -22,6 +25,16 @@ pub(crate) fn member(roster: &Roster, named: &str) -> ApiResult<MemberId> {
             .map(|id| (id, member.id))
     });
     by_prefix("member", ids, named)
+}
+
+/// Likewise, among all that the space has ever had.
+pub(crate) fn author(space: &Space, named: &str) -> ApiResult<MemberId> {
+    let devices = space.all_devices()?.into_iter();
+    by_prefix(
+        "member",
+        devices.map(|(device, member)| (device.to_string(), member)),
+        named,
+    )
 }
 
 pub(crate) fn own_device(roster: &Roster, named: &str) -> ApiResult<NodeId> {
@@ -51,13 +64,40 @@ pub(crate) fn archive(roster: &Roster, named: &str) -> ApiResult<NodeId> {
 }
 
 pub(crate) fn topic(roster: &Roster, named: &str) -> ApiResult<TopicId> {
-    let label = |topic: &osier::RosterTopic| TopicLabel {
+    among(
+        &roster.topics.iter().map(label_of).collect::<Vec<_>>(),
+        named,
+    )
+}
+
+/// Likewise, or else among the removed topics that this node has kept. A whole id needs neither.
+pub(crate) fn topic_ever(osier: &Osier, space: &Space, named: &str) -> ApiResult<TopicId> {
+    let roster = space.roster()?;
+    if let Ok(id) = named.parse() {
+        return Ok(id);
+    }
+    let mut labels: Vec<TopicLabel> = roster.topics.iter().map(label_of).collect();
+    for topic in osier.topics()? {
+        let is_removed = labels.iter().all(|label| label.id != topic.id());
+        if is_removed && topic.id() != space.id() && topic.closed_space_id() == Some(space.id()) {
+            labels.push(TopicLabel {
+                id: topic.id(),
+                name: topic.name().to_owned(),
+                owned: false,
+                yields: false,
+            });
+        }
+    }
+    among(&labels, named)
+}
+
+fn label_of(topic: &RosterTopic) -> TopicLabel {
+    TopicLabel {
         id: topic.id,
         name: topic.name.clone(),
         owned: false,
         yields: false,
-    };
-    among(&roster.topics.iter().map(label).collect::<Vec<_>>(), named)
+    }
 }
 
 pub(crate) fn set_aside(
@@ -76,6 +116,19 @@ pub(crate) fn set_aside(
         named,
     )?;
     Ok(roster.set_aside[at].clone())
+}
+
+/// A whole id needs no record, because release 0.3.0 kept none of its tokens.
+pub(crate) fn token(issued: &[IssuedToken], named: &str) -> ApiResult<TokenId> {
+    if let Ok(id) = named.parse() {
+        return Ok(id);
+    }
+    by_prefix(
+        "server token",
+        issued.iter().map(|token| with_text(token.id)),
+        named,
+    )
+    .map_err(|error| error.with_hint("`osier space tokens` lists the ids"))
 }
 
 fn with_text<Id: Display>(id: Id) -> (String, Id) {
@@ -107,7 +160,7 @@ fn by_prefix<Id: Copy + Ord + Display>(
     match found[..] {
         [id] => Ok(id),
         [] => Err(ApiError::not_found(
-            format!("the roster has no {what} with the id {prefix}, or not any more"),
+            format!("there is no {what} with the id {prefix}, or not any more"),
             list,
         )),
         _ => {

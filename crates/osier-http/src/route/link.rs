@@ -1,12 +1,15 @@
 //! Invites, device links and recovery links of a closed space.
 
-use axum::{Json, http::StatusCode};
-use osier_api::{AddSpaceLink, Roster, SpaceLink, SpaceLinkKind};
+use axum::{Json, extract::State, http::StatusCode};
+use osier::Membership;
+use osier_api::{AddSpaceLink, LinkPreview, PreviewLink, Roster, SpaceLink, SpaceLinkKind};
 
 use crate::{
-    error::{ApiError, ApiResult},
+    error::{ApiError, ApiResult, invalid},
     extract::{Body, SpaceParam},
-    pasted, span,
+    pasted,
+    shared::Shared,
+    span,
 };
 
 /// Makes an invite or a device link, or replaces this member's recovery link.
@@ -45,6 +48,22 @@ pub(crate) async fn add(
         }
     };
     Ok((StatusCode::CREATED, Json(SpaceLink::from(&link))))
+}
+
+/// Says what a link would do, without using it and without the network.
+#[utoipa::path(post, path = "/v1/link-preview", tag = "spaces", request_body = PreviewLink,
+    responses((status = 200, body = LinkPreview)))]
+pub(crate) async fn preview(
+    State(shared): State<Shared>,
+    Body(asked): Body<PreviewLink>,
+) -> ApiResult<Json<LinkPreview>> {
+    let link: osier::SpaceLink = asked.link.parse().map_err(invalid("give the whole link"))?;
+    let roster = shared
+        .osier
+        .space(link.space())
+        .and_then(|space| space.roster());
+    let joined = roster.is_ok_and(|roster| roster.membership == Membership::Device);
+    Ok(Json(LinkPreview::new(&link, joined)))
 }
 
 /// This member's recovery link. Only the device that has made it has it, until it is erased.

@@ -12,8 +12,8 @@ use osier::{
     SpaceUpdate, TicketKind, internal::session::Members,
 };
 use osier_api::{
-    AddSpace, AddSpaceTopic, LeaveQuery, Left, SpaceMessage, SpaceStreamQuery, SpaceVersion,
-    Spaces, TopicTicket, hex,
+    AddSpace, AddSpaceTopic, LeaveQuery, Left, RemoveTopicQuery, SpaceMessage, SpaceStreamQuery,
+    SpaceVersion, Spaces, TopicTicket, hex,
 };
 
 use super::{
@@ -283,13 +283,21 @@ pub(crate) async fn put(
 
 /// Takes a topic off the list of a space that this node owns.
 #[utoipa::path(delete, path = "/v1/spaces/{s}/topics/{t}", tag = "spaces",
+    params(RemoveTopicQuery),
     responses((status = 200, body = SpaceVersion)))]
 pub(crate) async fn remove(
     State(shared): State<Shared>,
     Path((named, topic)): Path<(String, String)>,
+    Params(query): Params<RemoveTopicQuery>,
 ) -> ApiResult<Json<SpaceVersion>> {
     let space = resolve::space(&shared.osier, &named)?;
-    let version = space.remove(listed_topic(&space, &topic).await?).await?;
+    let version = if query.delete_history {
+        space
+            .delete_topic(resolve::roster::topic_ever(&shared.osier, &space, &topic)?)
+            .await?
+    } else {
+        space.remove(listed_topic(&space, &topic).await?).await?
+    };
     let space = hex(space.id());
     Ok(Json(SpaceVersion { space, version }))
 }

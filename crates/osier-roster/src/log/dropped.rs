@@ -9,7 +9,7 @@ use osier_core::{Cut, Entry, EntryHash, NodeId, Timestamp, TopicId, WriteAccess}
 use super::{Chain, Log, Rejection};
 use crate::{
     amendment::Amendment,
-    change::Change,
+    change::{Change, Erased},
     record::{Body, Record},
     request::Request,
     roster::Topic,
@@ -98,6 +98,10 @@ impl Log {
             } => revisions
                 .iter()
                 .all(|revision| revision.dispute().is_none()),
+            Body::Amendment {
+                amendment: Amendment::Reinstate(erasure),
+                ..
+            } => roster.erasures().values().all(|record| record != erasure),
             // A sequencer finds these out again.
             Body::Amendment { .. } => true,
             Body::Term(_) | Body::Expiry { .. } => false,
@@ -130,6 +134,22 @@ impl Log {
                 .losses
                 .iter()
                 .any(|loss| loss.holds_back_retraction(topic, message))
+    }
+
+    /// The topics to delete. Those that a thief may have erased wait for the sequencer, which takes that back (`CLO-17`).
+    pub fn erased_topics(&self) -> impl Iterator<Item = TopicId> {
+        let is_held_back = |erased| {
+            self.losses
+                .iter()
+                .any(|loss| loss.holds_back_erasure(erased))
+        };
+        self.roster()
+            .erasures()
+            .keys()
+            .filter_map(move |erased| match *erased {
+                Erased::Topic(topic) if !is_held_back(*erased) => Some(topic),
+                Erased::Topic(_) | Erased::Member(_) => None,
+            })
     }
 
     /// Whether an undecided retraction would remove an entry's content. A dispute outlasts the loss of its record.

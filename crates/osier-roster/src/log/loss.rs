@@ -12,7 +12,7 @@ use osier_core::{EntryHash, NodeId, RecordHash, TopicId, WriteAccess};
 
 use super::{Chain, precedence::beats};
 use crate::{
-    change::Change,
+    change::{Change, Erased},
     grant::Grant,
     record::{Body, Record},
     roster::Roster,
@@ -29,6 +29,8 @@ pub(super) struct Loss {
     suspects: Vec<NodeId>,
     /// What the new branch has retracted for devices that are no admin's on the dropped one.
     retractions: BTreeSet<(TopicId, EntryHash)>,
+    /// Likewise, what it has erased.
+    erasures: BTreeSet<Erased>,
     /// What was granted where the branches parted, and has been removed on neither.
     reliable: BTreeSet<Grant>,
     /// Whether the new branch has reached the term that makes it win. Its earlier states may be older than
@@ -72,6 +74,7 @@ impl Loss {
             removals,
             suspects,
             retractions: BTreeSet::new(),
+            erasures: BTreeSet::new(),
             reliable,
             has_won: false,
         }
@@ -88,12 +91,15 @@ impl Loss {
         }
         let dropped = &self.dropped.roster;
         if let Body::Change { request, .. } = chain.records[last].body()
-            && let Change::Retract { topic, message } = *request.change()
             && !dropped
                 .live_member_of(request.signer())
                 .is_some_and(|member| dropped.is_admin(member))
         {
-            self.retractions.insert((topic, message));
+            match *request.change() {
+                Change::Retract { topic, message } => _ = self.retractions.insert((topic, message)),
+                Change::Erase(erased) => _ = self.erasures.insert(erased),
+                _ => {}
+            }
         }
         if !self.has_won && chain.records[last].term().is_some() {
             self.has_won = beats(&chain.records, &self.dropped.records);
@@ -136,14 +142,20 @@ impl Loss {
         !self.is_settled()
             && roster.is_upgraded()
             && (self.retractions.iter().any(|(of, _)| *of == topic)
+                || !self.erasures.is_empty()
                 || self.suspects.iter().any(has_cut))
+    }
+
+    pub(super) fn holds_back_erasure(&self, erased: Erased) -> bool {
+        !self.is_settled() && self.erasures.contains(&erased)
     }
 
     pub(super) fn holds_back_retraction(&self, topic: TopicId, message: EntryHash) -> bool {
         !self.is_settled() && self.retractions.contains(&(topic, message))
     }
 
-    /// The dropped cut of a device, if the present branch has not made the same. Only an upgraded one will answer it.
+    /// The dropped cut of a device, if the present branch has not made the same. Only an upgraded one will answer it. A
+    /// device that a thief may have erased keeps its present cut.
     pub(super) fn held_access(
         &self,
         topic: TopicId,
@@ -151,15 +163,21 @@ impl Loss {
         roster: &Roster,
     ) -> Option<WriteAccess> {
         let dropped = &self.dropped.roster;
-        if self.is_settled()
-            || !roster.is_upgraded()
-            || !self.suspects.contains(&device)
-            || !dropped.topics().contains_key(&topic)
-        {
+        if self.is_settled() || !roster.is_upgraded() {
             return None;
         }
-        let held = dropped.write_access(topic, device);
-        (held != WriteAccess::All && held != roster.write_access(topic, device)).then_some(held)
+        let mut held = None;
+        if self.suspects.contains(&device) && dropped.topics().contains_key(&topic) {
+            held =
+                Some(dropped.write_access(topic, device)).filter(|held| *held != WriteAccess::All);
+        }
+        if roster
+            .member_of(device)
+            .is_some_and(|member| self.erasures.contains(&Erased::Member(member)))
+        {
+            held = held.or_else(|| roster.cut(topic, device).map(WriteAccess::UpTo));
+        }
+        held.filter(|held| *held != roster.write_access(topic, device))
     }
 
     pub(super) fn is_settled(&self) -> bool {

@@ -54,12 +54,21 @@ impl Roster {
 
     /// Which of a device's entries count in a topic (`ROS-12`).
     pub fn write_access(&self, topic: TopicId, device: NodeId) -> WriteAccess {
+        match self.cut(topic, device) {
+            None => WriteAccess::All,
+            Some(_) if self.is_erased(device) => WriteAccess::Erased,
+            Some(cut) => WriteAccess::UpTo(cut),
+        }
+    }
+
+    /// What counts of a device unless it is erased. `None` while it writes.
+    pub(crate) fn cut(&self, topic: TopicId, device: NodeId) -> Option<Cut> {
         let Some(listed) = self.topics.get(&topic) else {
-            return WriteAccess::UpTo(Cut::default());
+            return Some(Cut::default());
         };
         match self.live_member_of(device) {
-            Some(member) if self.writes((topic, listed), member) => WriteAccess::All,
-            Some(_) | None => WriteAccess::UpTo(
+            Some(member) if self.writes((topic, listed), member) => None,
+            Some(_) | None => Some(
                 listed
                     .ended
                     .get(&device)

@@ -20,6 +20,9 @@ impl Roster {
         if self.live_member_of(device).is_some() {
             return Err(Refusal::AlreadyMember);
         }
+        if self.is_erased(device) {
+            return Err(Refusal::DeviceErased);
+        }
         let link = self.link_at(request.link().ok_or(Refusal::UnknownLink)?, time)?;
         if self.author_of(device).is_some() {
             self.require_no_eraser(&|other| other == device)?;

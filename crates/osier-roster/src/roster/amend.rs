@@ -8,7 +8,7 @@ use super::{LinkKind, Place, Roster, Topic, manage::require_effect, require_cuts
 use crate::{
     amendment::{Amendment, Beyond, Revision},
     grant::Grant,
-    limit::{KEYS_MAX, MEMBER_REVISIONS_MAX, RECORDS_MAX},
+    limit::{KEYS_MAX, MEMBER_REVISIONS_MAX},
     record::DeviceCut,
     refusal::{Limited, Refusal, require_room},
 };
@@ -78,9 +78,6 @@ impl Roster {
         amendment: &Amendment,
         (place, time): (Place, Timestamp),
     ) -> Result<BTreeSet<Grant>, Refusal> {
-        if !matches!(amendment, Amendment::Suspend { grants, .. } if !grants.is_empty()) {
-            require_room(place.position, RECORDS_MAX, Limited::Records)?;
-        }
         match amendment {
             Amendment::Revise(revisions) => self.revise(revisions, place)?,
             Amendment::Suspend {
@@ -126,6 +123,7 @@ impl Roster {
                 self.outdated.insert(*node, *is_outdated);
             }
             Amendment::Propose { dropped, proposal } => self.propose(*dropped, proposal, place)?,
+            Amendment::Reinstate(erasure) => self.reinstate(*erasure, place)?,
             Amendment::Strays(devices) => {
                 require_effect(
                     !devices.is_empty()
@@ -252,6 +250,7 @@ impl Roster {
         self.suspensions
             .retain(|_, suspension| !records.contains(&suspension.removal));
         if self.suspensions.len() < before {
+            self.reinstate_returned_members();
             self.last_amendment = place;
         }
     }
@@ -297,6 +296,15 @@ impl Roster {
 impl Roster {
     /// Each device with entries beyond its cut, those entries, and whether an admin has dismissed them.
     pub fn set_aside(&self, topic: TopicId) -> impl Iterator<Item = (NodeId, &Beyond, bool)> {
+        self.beyond_cuts(topic)
+            .filter(|(device, ..)| !self.is_erased(*device))
+    }
+
+    /// The same, with the devices whose entries are erased.
+    pub(super) fn beyond_cuts(
+        &self,
+        topic: TopicId,
+    ) -> impl Iterator<Item = (NodeId, &Beyond, bool)> {
         let ended = self
             .topics
             .get(&topic)

@@ -12,9 +12,8 @@ use crate::{
     amendment::{Amendment, Proposal},
     change::{Change, NewTopic, Readers},
     grant::Grant,
-    limit::RECORDS_MAX,
     record::Record,
-    refusal::{Limited, Refusal, require_room},
+    refusal::Refusal,
     request::Request,
 };
 
@@ -29,12 +28,10 @@ impl Roster {
         let admin = Some(self.maker_of(request.signer()))
             .filter(|member| self.was_admin(*member))
             .ok_or(Refusal::NotAdmin);
-        let room = require_room(place.position, RECORDS_MAX, Limited::Records);
         match request.change() {
             // A retraction does not depend on what has become of its device or its admin.
             Change::Retract { topic, message } => {
                 let admin = admin?;
-                room?;
                 let listed = self
                     .topics
                     .get_mut(topic)
@@ -42,10 +39,15 @@ impl Roster {
                 require_effect(listed.retracted.insert(*message))?;
                 self.move_bases(Signer::Manager(admin), place);
             }
+            Change::Erase(erased) => {
+                let admin = admin?;
+                self.permit_erasure(admin, *erased)?;
+                self.erase(*erased, place);
+                self.move_bases(Signer::Manager(admin), place);
+            }
             // Nor do the messages of all members depend on the admin who has made their topic.
             Change::CreateTopic(topic) => {
                 let admin = admin?;
-                room?;
                 self.carry_topic(admin, topic.clone())?;
                 self.move_bases(Signer::Manager(admin), place);
             }
@@ -54,7 +56,6 @@ impl Roster {
                 if maker != Some(self.owner) {
                     return Err(Refusal::NotOwner);
                 }
-                room?;
                 require_effect(self.appointed.insert(*member))?;
             }
             change => {
@@ -198,7 +199,7 @@ impl Roster {
         Ok(())
     }
 
-    fn was_admin(&self, member: MemberId) -> bool {
+    pub(super) fn was_admin(&self, member: MemberId) -> bool {
         member == self.owner || self.appointed.contains(&member)
     }
 }

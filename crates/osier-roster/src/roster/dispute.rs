@@ -54,7 +54,10 @@ impl Roster {
         returns: &dyn Fn(NodeId) -> bool,
     ) -> Result<(), Refusal> {
         for topic in self.topics.keys() {
-            if let Some((device, ..)) = self.erasers(*topic).find(|(device, ..)| returns(*device)) {
+            let mut devices = self.beyond_cuts(*topic);
+            if let Some((device, ..)) =
+                devices.find(|(device, beyond, _)| !beyond.erases.is_empty() && returns(*device))
+            {
                 return Err(Refusal::WouldErase(device));
             }
         }

@@ -8,8 +8,8 @@ use std::{
 use osier_core::{LinkKey, MemberId, NodeId, Timestamp, TopicId};
 
 use super::{
-    DeclaredLoss, Device, DeviceState, Link, LinkKind, Member, MemberRole, Permit, Place, Roster,
-    Topic, signer::Signer,
+    Additions, DeclaredLoss, Device, DeviceState, Link, LinkKind, Member, MemberRole, Permit,
+    Place, Roster, Topic, signer::Signer,
 };
 use crate::{
     change::{Change, NewTopic, Readers},
@@ -32,7 +32,7 @@ impl Roster {
         self.end_writers(&permit.writers, cuts);
         self.remove_all(&permit.removals, place);
         match permit.signer {
-            Signer::Newcomer(device) => self.admit(device, request, place),
+            Signer::Newcomer(device) => self.admit(device, request, (place, time)),
             Signer::OwnerKey => self.add(self.owner, request, (place, time)),
             Signer::Device(member) | Signer::RecoveryLink(member) | Signer::Manager(member) => {
                 self.add(member, request, (place, time));
@@ -40,7 +40,7 @@ impl Roster {
         }
     }
 
-    fn admit(&mut self, device: NodeId, request: &Request, place: Place) {
+    fn admit(&mut self, device: NodeId, request: &Request, (place, time): (Place, Timestamp)) {
         let key = request.link().expect("a newcomer has a voucher");
         let link = self.links.get_mut(&key).expect("its link is open");
         let mut member = link.maker;
@@ -51,8 +51,7 @@ impl Roster {
             }
             LinkKind::Device => true,
             LinkKind::Recovery => {
-                let count = &mut self.member_mut(member).recoveries;
-                *count = count.saturating_add(1);
+                self.member_mut(member).recoveries.add(time);
                 false
             }
         };
@@ -76,11 +75,11 @@ impl Roster {
             Change::OpenDeviceLink(key) => {
                 let lifetime = Some(around(DEVICE_LINK_LIFETIME_MS));
                 self.add_link(*key, LinkKind::Device, maker, lifetime);
-                self.member_mut(maker).device_links += 1;
+                self.member_mut(maker).device_links.add(time);
             }
             Change::ReplaceRecovery(key) => {
                 self.set_recovery(maker, *key);
-                self.member_mut(maker).recoveries += 1;
+                self.member_mut(maker).recoveries.add(time);
             }
             Change::Invite {
                 key,
@@ -101,6 +100,7 @@ impl Roster {
             Change::Retract { topic, message } => {
                 self.topic_mut(*topic).retracted.insert(*message);
             }
+            Change::Erase(erased) => self.erase(*erased, place),
             Change::AddAdmin(member) => {
                 self.member_mut(*member).role = MemberRole::Admin;
                 self.appointed.insert(*member);
@@ -192,8 +192,8 @@ impl Roster {
             recovery,
             last_own: place,
             last_by_recovery: place,
-            device_links: 0,
-            recoveries: 0,
+            device_links: Additions::default(),
+            recoveries: Additions::default(),
         };
         self.members.insert(id, member);
         self.set_recovery(id, recovery);

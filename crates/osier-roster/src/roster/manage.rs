@@ -65,6 +65,7 @@ impl Roster {
                 let retracted = &self.topic_read_by(admin, *topic)?.retracted;
                 require_effect(!retracted.contains(message))?;
             }
+            Change::Erase(erased) => self.permit_erasure(admin, *erased)?,
             Change::Settle {
                 topic,
                 device,
@@ -163,7 +164,7 @@ impl Roster {
         Ok(())
     }
 
-    fn require_owner(&self, member: MemberId) -> Result<(), Refusal> {
+    pub(super) fn require_owner(&self, member: MemberId) -> Result<(), Refusal> {
         if member != self.owner {
             return Err(Refusal::NotOwner);
         }
@@ -179,7 +180,7 @@ impl Roster {
     }
 
     /// The owner can take away from any topic, so that one without an admin among its readers can be removed.
-    fn topic_managed_by(&self, admin: MemberId, id: TopicId) -> Result<&Topic, Refusal> {
+    pub(super) fn topic_managed_by(&self, admin: MemberId, id: TopicId) -> Result<&Topic, Refusal> {
         if admin == self.owner {
             return self.topics.get(&id).ok_or(Refusal::UnknownTopic(id));
         }

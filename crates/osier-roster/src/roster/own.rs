@@ -8,7 +8,7 @@ use super::{Link, LinkKind, MemberRole, Roster};
 use crate::{
     change::{Change, Readers},
     grant::Grant,
-    limit::{MEMBER_ADDITIONS_MAX, MEMBER_DEVICES_MAX},
+    limit::MEMBER_DEVICES_MAX,
     refusal::{Limited, Refusal, require_room},
 };
 
@@ -23,8 +23,9 @@ impl Roster {
                 self.require_unused(*key)?;
                 self.require_room_for_device(member)?;
                 self.require_room_for_keys(1)?;
-                let opened = self.members[&member].device_links;
-                require_room_for_addition(opened, Limited::DeviceLinks)?;
+                self.members[&member]
+                    .device_links
+                    .require_room(Limited::DeviceLinks)?;
                 Ok(BTreeSet::new())
             }
             Change::KeepDevices(kept) => self.keep_devices(member, kept),
@@ -97,11 +98,8 @@ impl Roster {
     }
 
     pub(super) fn require_room_for_recovery(&self, member: MemberId) -> Result<(), Refusal> {
-        let count = self.members[&member].recoveries;
-        require_room_for_addition(count, Limited::Recoveries)
+        self.members[&member]
+            .recoveries
+            .require_room(Limited::Recoveries)
     }
-}
-
-const fn require_room_for_addition(count: u32, what: Limited) -> Result<(), Refusal> {
-    require_room(count as usize, MEMBER_ADDITIONS_MAX as usize, what)
 }

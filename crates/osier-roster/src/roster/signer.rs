@@ -61,7 +61,8 @@ impl Roster {
             | Change::RemoveArchive(_)
             | Change::Upgrade
             | Change::Settle { .. }
-            | Change::DismissLoss => {
+            | Change::DismissLoss
+            | Change::Erase(_) => {
                 let member = as_device?;
                 if !self.is_admin(member) {
                     return Err(Refusal::NotAdmin);

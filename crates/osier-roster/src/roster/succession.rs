@@ -58,6 +58,7 @@ impl Roster {
             suspensions: BTreeMap::new(),
             revisions: BTreeMap::new(),
             outdated: BTreeMap::new(),
+            erasures: BTreeMap::new(),
             device_count: 0,
         };
         let device = NodeId::from_bytes(*draft.owner.as_bytes());

@@ -1,10 +1,13 @@
 //! Each limit, and one step beyond it (`ROS-13`).
 
-use osier_core::{EntryHash, KeyCache, RecordHash, limit::SPACE_TOPICS_MAX, testing::secret};
+use osier_core::{
+    EntryHash, KeyCache, RecordHash, Timestamp, limit::SPACE_TOPICS_MAX, testing::secret,
+};
 use osier_roster::{
-    Body, Change, Readers, Record, Refusal, Request, Server, Writers,
+    Body, Change, Erased, Readers, Record, Refusal, Request, Server, Writers,
     limit::{
-        ARCHIVES_MAX, KEYS_MAX, LISTED_MAX, MEMBER_ADDITIONS_MAX, MEMBER_DEVICES_MAX, RECORDS_MAX,
+        ARCHIVES_MAX, KEYS_MAX, LISTED_MAX, MEMBER_ADDITION_INTERVAL_MS, MEMBER_ADDITIONS_BURST,
+        MEMBER_ADDITIONS_MAX, MEMBER_DEVICES_MAX, RECORDS_MAX,
     },
 };
 
@@ -84,7 +87,7 @@ fn one_member_cannot_fill_the_roster() {
 
 #[test]
 #[ignore = "takes long"]
-fn a_full_roster_still_removes_and_moves() {
+fn a_full_roster_still_removes_and_moves_and_goes_on_once_it_is_upgraded() {
     let mut club = Club::new();
     let topic = club.topic("general");
     until_full(RECORDS_MAX, |n| {
@@ -95,6 +98,10 @@ fn a_full_roster_still_removes_and_moves() {
     club.does(ADMIN, remove(EVE, false));
     assert_eq!(club.add_device(PHONE, recovery_of(OWNER)), Ok(()));
     club.moves(9);
+    assert!(club.ask(ADMIN, invite(NEW_LINK, 1)).is_err());
+    club.does(OWNER, Change::Upgrade);
+    club.does(ADMIN, invite(NEW_LINK, 1));
+    assert_eq!(club.join(STRANGER, NEW_LINK), Ok(()));
 }
 
 #[test]
@@ -139,4 +146,60 @@ fn a_request_that_is_too_large_is_neither_signed_nor_read() {
         let signed = Request::sign(&secret(OWNER), club.roster(), change).unwrap_err();
         assert_eq!(read, signed.into());
     }
+}
+
+#[test]
+fn in_an_upgraded_space_a_member_adds_records_slowly() {
+    let mut club = Club::new();
+    club.does(OWNER, Change::Upgrade);
+    let mut links = (1_000..).map(link);
+    let mut burst = |club: &mut Club| {
+        let mut opened = 0;
+        while opened <= MEMBER_ADDITIONS_BURST {
+            if let Err(refusal) = club.ask(EVE, Change::OpenDeviceLink(links.next().unwrap())) {
+                assert!(matches!(refusal, Refusal::TooOften(_)), "{refusal}");
+                break;
+            }
+            club.does(EVE, keep(&[EVE]));
+            opened += 1;
+        }
+        opened
+    };
+    assert_eq!(burst(&mut club), MEMBER_ADDITIONS_BURST);
+    assert_eq!(club.add_device(STRANGER, recovery_of(EVE)), Ok(()));
+    let start_ms = club.now.as_millis();
+    club.now = Timestamp::from_millis(start_ms + 2 * MEMBER_ADDITION_INTERVAL_MS);
+    assert_eq!(burst(&mut club), 2);
+    club.now = Timestamp::from_millis(start_ms / 2);
+    assert_eq!(burst(&mut club), MEMBER_ADDITIONS_BURST);
+}
+
+/// `ROS-24`.
+#[test]
+fn an_erasure_takes_an_admin_who_could_retract_each_message() {
+    let mut club = Club::new();
+    let erase = |device| Change::Erase(Erased::Member(member(device)));
+    club.does(ADMIN, remove(EVE, false));
+    assert_eq!(club.ask(ADMIN, erase(EVE)), Err(Refusal::NeedsUpgrade));
+    club.does(OWNER, Change::Upgrade);
+    assert_eq!(club.ask(BOB, erase(EVE)), Err(Refusal::NotAdmin));
+    assert_eq!(club.ask(ADMIN, erase(BOB)), Err(Refusal::NotRemoved));
+    club.does(ADMIN, erase(EVE));
+    assert_eq!(club.ask(ADMIN, erase(EVE)), Err(Refusal::NoEffect));
+    club.does(OWNER, invite(NEW_LINK, 1));
+    assert_eq!(club.join(EVE, NEW_LINK), Err(Refusal::DeviceErased));
+
+    let private = new_topic("secret", listed(&[OWNER, BOB]), Writers::Readers);
+    club.does(OWNER, Change::CreateTopic(private));
+    club.does(ADMIN, remove(BOB, false));
+    assert_eq!(club.ask(ADMIN, erase(BOB)), Err(Refusal::NotReader));
+    club.does(OWNER, erase(BOB));
+
+    let topic = club.topic("general");
+    let erasure = Change::Erase(Erased::Topic(topic));
+    assert_eq!(club.ask(OWNER, erasure.clone()), Err(Refusal::NotRemoved));
+    club.does(ADMIN, Change::RemoveTopic(topic));
+    assert_eq!(club.ask(ADMIN, erasure.clone()), Err(Refusal::NotOwner));
+    club.does(OWNER, erasure);
+    assert!(club.log.erased_topics().eq([topic]));
 }

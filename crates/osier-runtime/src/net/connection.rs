@@ -9,7 +9,7 @@ use osier_session::CloseCode;
 use osier_sync::Input;
 use osier_task::sleep;
 use parking_lot::Mutex;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 
 use super::{
     AddressBook, Probation, Protocol, SharedEndpoint, accept::ConnectionPermit,
@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     driver_event::DriverEvent,
-    limit::{CONNECTIONS_PER_PEER_MAX, PROBE_TIMEOUT},
+    limit::{ASKS_PER_CONNECTION_MAX, CONNECTIONS_PER_PEER_MAX, PROBE_TIMEOUT},
     net::NetContext,
 };
 
@@ -239,12 +239,15 @@ impl Connections {
     /// Accepts streams until the connection closes.
     async fn serve(&self, connection: Connection, probation: Probation) {
         let streams = async {
-            while let Ok(stream) = connection.accept_bi().await {
+            let asks = Arc::new(Semaphore::new(ASKS_PER_CONNECTION_MAX));
+            while let Ok(permit) = Arc::clone(&asks).acquire_owned().await
+                && let Ok(stream) = connection.accept_bi().await
+            {
                 let connection = connection.clone();
                 let probation = probation.clone();
                 let net = Arc::clone(&self.net);
                 let relays = self.book.relays().clone();
-                let ask = accept_session(net, relays, connection, probation, stream);
+                let ask = accept_session(net, relays, connection, probation, (stream, permit));
                 self.net.sessions.spawn(ask);
             }
         };

@@ -14,10 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{HostAsk, pacer::Pacer};
 use crate::{
-    clock::Clock,
-    driver_event::DriverEvent,
-    limit::{ASKS_WAITING_MAX, DOWNLOADS_MAX},
-    metric::SharedCounters,
+    clock::Clock, driver_event::DriverEvent, limit::DOWNLOADS_MAX, metric::SharedCounters,
 };
 
 pub(crate) struct NetContext {
@@ -30,8 +27,6 @@ pub(crate) struct NetContext {
     pub(crate) counters: SharedCounters,
     pub(crate) to_driver: mpsc::Sender<DriverEvent>,
     pub(crate) hosting: mpsc::Sender<HostAsk>,
-    /// Bounds the streams that have not been granted.
-    pub(crate) asks: Semaphore,
     pub(crate) pacer: Pacer,
     /// Bounds the downloads from buckets.
     pub(crate) downloads: Semaphore,
@@ -61,7 +56,6 @@ impl NetContext {
             counters,
             to_driver,
             hosting,
-            asks: Semaphore::new(ASKS_WAITING_MAX),
             downloads: Semaphore::new(DOWNLOADS_MAX),
             pacer: Pacer::default(),
             tasks: TaskTracker::new(),

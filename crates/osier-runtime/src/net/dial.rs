@@ -9,7 +9,7 @@ use iroh::endpoint::{Connection, RecvStream, SendStream};
 use osier_session::{CloseCode, Hello, Message, RequestKind};
 use osier_sync::{AdmitSession, OpenSession, Request, SessionDriver};
 use osier_task::{block_in_place, timeout};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 
 use super::{
     Connections, Decision, Probation, Relays, SessionRequest, binding, node_id,
@@ -63,7 +63,10 @@ async fn start_client(
         }
     };
     let net = connections.net();
-    let wire = Wire::new(send, recv, Arc::clone(&net.counters));
+    let mut wire = Wire::new(send, recv, Arc::clone(&net.counters));
+    if matches!(open.request, Request::Sync(_) | Request::Offer { .. }) {
+        wire.yield_when_long();
+    }
     let source = Arc::clone(&net.source);
     let now = net.clock.at();
     let topic = open.topic;
@@ -113,7 +116,7 @@ pub(super) async fn accept_session(
     relays: Relays,
     connection: Connection,
     probation: Probation,
-    stream: (SendStream, RecvStream),
+    stream: ((SendStream, RecvStream), OwnedSemaphorePermit),
 ) {
     if let Some((reporter, start)) =
         Box::pin(admit(net, relays, connection, probation, stream)).await
@@ -127,13 +130,9 @@ async fn admit(
     relays: Relays,
     connection: Connection,
     probation: Probation,
-    (send, recv): (SendStream, RecvStream),
+    ((send, recv), permit): ((SendStream, RecvStream), OwnedSemaphorePermit),
 ) -> Option<(SessionReporter, impl Future<Output = Option<Box<Runner>>>)> {
     let mut wire = Wire::new(send, recv, Arc::clone(&net.counters));
-    let Ok(permit) = net.asks.try_acquire() else {
-        wire.abort(CloseCode::Cancelled);
-        return None;
-    };
     let first = match timeout(HELLO_TIMEOUT, wire.first_message()).await {
         Ok(Some(Message::Host(request))) => {
             let answer = super::hosting::answer(&net, *request).await;
@@ -182,6 +181,7 @@ async fn admit(
         }) => {
             if hello.kind().is_none() {
                 relays.introduce(net.me.node_id(), &mut grant.peers);
+                wire.yield_when_long();
             }
             probation.pass(&connection);
             let address = super::transport::address_of(&connection, &relays);

@@ -12,10 +12,8 @@ use std::{sync::LazyLock, time::Duration};
 use iroh::endpoint::Connection;
 use osier_task::{Instant, sleep_until};
 
-use super::{Probation, pacer::Pacer};
-use crate::limit::{
-    CONNECTION_WINDOW_BYTES, HEARTBEAT_EVERY, HEARTBEAT_PEERS_MIN, SILENT_BEATS_MAX,
-};
+use super::{Probation, Protocol, pacer::Pacer};
+use crate::limit::{HEARTBEAT_EVERY, HEARTBEAT_PEERS_MIN, SILENT_BEATS_MAX};
 
 /// Resolves when the peer has fallen silent.
 ///
@@ -44,8 +42,9 @@ pub(crate) async fn heartbeat(
             }
             // iroh exposes no ping, and unread datagrams pile up at the peer. A window that grows
             // back is announced in a frame, which the peer only acknowledges.
-            connection.set_receive_window((CONNECTION_WINDOW_BYTES - 1).into());
-            connection.set_receive_window(CONNECTION_WINDOW_BYTES.into());
+            let window = Protocol::of(connection).window();
+            connection.set_receive_window((window - 1).into());
+            connection.set_receive_window(window.into());
         }
     }
 }

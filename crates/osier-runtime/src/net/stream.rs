@@ -8,7 +8,7 @@ use osier_session::{CloseCode, FrameDecoder, FrameError, Message, encode_frame};
 use osier_task::timeout;
 
 use crate::{
-    limit::{FLUSH_TIMEOUT, PACKET_BYTES, READ_PACKETS},
+    limit::{DOWNLOAD_BYTES_MIN, FLUSH_TIMEOUT, PACKET_BYTES, READ_PACKETS},
     metric::SharedCounters,
 };
 
@@ -29,6 +29,8 @@ pub(crate) struct Wire {
     ended: bool,
     /// The peer stopped reading.
     send_closed: bool,
+    /// The bytes that it may still send before it yields. `None` if it never does, or has done so.
+    yields_after: Option<usize>,
     counters: SharedCounters,
 }
 
@@ -53,8 +55,14 @@ impl Wire {
             outbox_bytes: 0,
             ended: false,
             send_closed: false,
+            yields_after: None,
             counters,
         }
+    }
+
+    /// Screens, writes and roster changes go before a transfer of history (`SES-35`).
+    pub(crate) const fn yield_when_long(&mut self) {
+        self.yields_after = Some(DOWNLOAD_BYTES_MIN);
     }
 
     /// Reads an inbound stream's first message. `None` if it is missing, malformed or too long.
@@ -121,6 +129,13 @@ impl Wire {
         self.counters.session_sent_bytes.add(written as u64);
         if front.is_empty() {
             self.outbox.pop_front();
+        }
+        if let Some(left) = self.yields_after {
+            self.yields_after = left.checked_sub(written);
+            if self.yields_after.is_none() {
+                // It fails only if the stream is closed.
+                let _ = self.send.set_priority(-1);
+            }
         }
     }
 

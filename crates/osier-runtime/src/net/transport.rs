@@ -24,8 +24,8 @@ use osier_task::{sleep, timeout};
 
 use super::{Relays, SYNC_ALPN, SharedEndpoint, congestion::DelayLimitedCubic};
 use crate::limit::{
-    CONNECTION_IDLE, CONNECTION_WINDOW_BYTES, DIAL_TIMEOUT, GOSSIP_STREAMS_PER_CONNECTION_MAX,
-    KEEP_ALIVE, PROOF_TIMEOUT, STREAMS_PER_CONNECTION_MAX, UNPROVEN_STREAMS_MAX,
+    CONNECTION_IDLE, DIAL_TIMEOUT, GOSSIP_STREAMS_PER_CONNECTION_MAX, GOSSIP_WINDOW_BYTES,
+    KEEP_ALIVE, PROOF_TIMEOUT, STREAMS_PER_CONNECTION_MAX, SYNC_WINDOW_BYTES, UNPROVEN_STREAMS_MAX,
     UNPROVEN_WINDOW_BYTES,
 };
 
@@ -64,9 +64,16 @@ impl Protocol {
         }
     }
 
+    pub(super) const fn window(self) -> u32 {
+        match self {
+            Self::Sync => SYNC_WINDOW_BYTES,
+            Self::Gossip => GOSSIP_WINDOW_BYTES,
+        }
+    }
+
     fn dialed(self) -> QuicTransportConfig {
         let (bidi, uni) = self.streams();
-        let config = base().receive_window(CONNECTION_WINDOW_BYTES.into());
+        let config = base().receive_window(self.window().into());
         config
             .max_concurrent_bidi_streams(bidi.into())
             .max_concurrent_uni_streams(uni.into())
@@ -88,6 +95,7 @@ fn base() -> QuicTransportConfigBuilder {
     let idle = IdleTimeout::try_from(CONNECTION_IDLE).expect("ten seconds fit");
     QuicTransportConfig::builder()
         .congestion_controller_factory(Arc::new(DelayLimitedCubic))
+        .send_window(SYNC_WINDOW_BYTES.into())
         .keep_alive_interval(KEEP_ALIVE)
         .max_idle_timeout(Some(idle))
 }
@@ -177,8 +185,9 @@ impl Probation {
         if self.passed.swap(true, Ordering::Relaxed) {
             return;
         }
-        let (bidi, uni) = Protocol::of(connection).streams();
-        connection.set_receive_window(CONNECTION_WINDOW_BYTES.into());
+        let protocol = Protocol::of(connection);
+        let (bidi, uni) = protocol.streams();
+        connection.set_receive_window(protocol.window().into());
         if bidi > 0 {
             connection.set_max_concurrent_bi_streams(bidi.into());
         }

@@ -213,7 +213,10 @@ impl Session for ExcerptProvider {
         self.channel.liveness.on_bytes(bytes, now);
     }
 
-    fn interrupt(&mut self, why: Interruption, _now: Instant) {
+    fn interrupt(&mut self, why: Interruption, now: Instant) {
+        if let Some(refuse) = Refuse::if_displaced(self.request, &why).filter(|_| !self.is_over()) {
+            self.channel.send(Message::Refuse(refuse), now);
+        }
         match (why, &self.state) {
             // The last bytes may still be on their way over a slow link. A normal end lets them arrive.
             (Interruption::Closed | Interruption::Silent, State::Sent) => {

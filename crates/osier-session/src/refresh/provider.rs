@@ -280,6 +280,9 @@ impl Session for RefreshProvider {
             let refuse = Refuse::store_error(self.request);
             self.channel.send(Message::Refuse(refuse), now);
         }
+        if let Some(refuse) = Refuse::if_displaced(self.request, &why).filter(|_| !self.is_over()) {
+            self.channel.send(Message::Refuse(refuse), now);
+        }
         match why {
             Interruption::Closed => self.end(ProviderEnd::Answered),
             why => self.end(why.into()),

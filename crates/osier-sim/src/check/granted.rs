@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use osier_core::{
     Control, Entry, EntryHash, NodeId, OrderKey, Seq, TopicId, Verified, WriteAccess,
 };
+use osier_roster::{Change, Erased, Log, Record};
 use osier_session::{Labelled, Lsn, Mark, is_message};
 use osier_sync::Commit;
 
@@ -100,7 +101,7 @@ impl Checks {
         match access {
             Some(WriteAccess::All) => true,
             Some(WriteAccess::UpTo(cut)) => cut.covers(entry.seq, *hash),
-            None => false,
+            Some(WriteAccess::Erased) | None => false,
         }
     }
 
@@ -121,6 +122,19 @@ impl Checks {
     pub(super) fn is_discarded(&self, hash: &EntryHash) -> bool {
         let entry = &self.known[hash];
         self.discarded.contains(&(entry.topic, entry.author))
+    }
+
+    /// An admin has asked for the destruction of these members' entries.
+    pub(super) fn note_erasures(&mut self, log: &Log) {
+        for request in log.records().iter().filter_map(Record::request) {
+            let Change::Erase(Erased::Member(member)) = *request.change() else {
+                continue;
+            };
+            for device in log.roster().devices_of(member) {
+                let topics = log.roster().topics().keys();
+                self.discarded.extend(topics.map(|topic| (*topic, device)));
+            }
+        }
     }
 
     /// An entry's position, if it is by `author`.

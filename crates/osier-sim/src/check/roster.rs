@@ -190,6 +190,7 @@ impl World {
             return;
         };
         let before = self.checks.rosters.stored.insert(node, Arc::clone(&log));
+        self.checks.note_erasures(&log);
         for topic in self.topics_of(node) {
             self.checks.asked(self.now, node, topic);
         }

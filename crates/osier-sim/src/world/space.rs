@@ -229,6 +229,7 @@ impl World {
             record: first,
         };
         let join = RosterCommand::Join {
+            kind: None,
             link: link.secret.clone(),
             record: link.record,
             recovery: LinkKey::of(&new.secret),

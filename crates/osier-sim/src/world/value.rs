@@ -130,7 +130,7 @@ impl World {
             ));
         }
         let (me, people) = (self.node_id(node), self.authors_at(node, write.topic));
-        if !write.is_set && people.has_other_devices(me) {
+        if !write.is_set && people.clears_by_retraction(me) {
             let wanted = Wanted {
                 is_lookup: true,
                 ..self.values_wanted(write.subject, Some(node), 100)

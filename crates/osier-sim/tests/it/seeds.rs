@@ -10,6 +10,18 @@ fn the_first_seeds_pass() {
     assert!(failures.is_empty(), "{failures:#?}");
 }
 
+/// Each has found a fault that no scenario shows.
+#[test]
+fn the_seeds_that_once_failed_pass() {
+    let seeds = [180_330, 180_561, 187_365, 188_159];
+    let as_drawn_then = |seed| Knobs {
+        erasures: 0,
+        ..Knobs::draw(seed)
+    };
+    let (failures, _) = run(seeds.into_iter().map(|seed| (seed, as_drawn_then(seed))));
+    assert!(failures.is_empty(), "{failures:#?}");
+}
+
 #[test]
 fn the_program_runs_seeds() {
     let output = Command::new(env!("CARGO_BIN_EXE_sim"))

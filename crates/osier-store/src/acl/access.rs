@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::BufMut;
 use osier_core::{
-    Control, Cut, EntryHash, NodeId, Note, RevocationPoint, Seq, TopicId, WriteAccess,
+    Control, Cut, EntryHash, NodeId, Note, RevocationPoint, Seq, Timestamp, TopicId, WriteAccess,
 };
 use osier_view::Revoked;
 use redb::ReadableTable;
@@ -28,6 +28,9 @@ use crate::{
 type ChainPosition = (u64, EntryHash);
 
 const NONE: ChainPosition = (0, EntryHash::MIN);
+
+/// In place of a cut, for [`WriteAccess::Erased`].
+const ERASED: ChainPosition = (0, EntryHash::MAX);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct AccessRow {
@@ -82,7 +85,7 @@ pub(super) fn write(
 }
 
 /// Whether a revocation has left the node none of its entries. They are then not quarantined (`ENT-212`).
-pub(super) fn keeps_nothing(
+pub(crate) fn keeps_nothing(
     tables: &TableSet<impl Transaction>,
     no: TopicNo,
     node: &NodeId,
@@ -99,7 +102,9 @@ pub(crate) fn revoked(tables: &ReadTables, no: TopicNo, node: &NodeId) -> Result
         return Ok(None);
     };
     let mut discarded_at = None;
-    if keeps_nothing(tables, no, node)? {
+    if row.record == ERASED {
+        discarded_at = Some(Timestamp::from_millis(u64::MAX));
+    } else if keeps_nothing(tables, no, node)? {
         let record = tables.find_header(no, &row.record.1)?;
         discarded_at = record.map(|header| header.time());
     }
@@ -135,10 +140,7 @@ pub(crate) fn parse(control: &ControlRow) -> Option<(NodeId, AccessRow)> {
     let (node, leave) = Control::parse(&control.bytes).ok()?.leave()?;
     let row = AccessRow {
         record: (control.seq.get(), control.hash),
-        revoked: match leave {
-            WriteAccess::All => None,
-            WriteAccess::UpTo(cut) => Some(RevocationPoint::new(cut.last())),
-        },
+        revoked: leave.into_cut().map(|cut| RevocationPoint::new(cut.last())),
         last_withheld: NONE,
     };
     Some((node, row))
@@ -188,6 +190,7 @@ pub(crate) fn apply_batch(
                 let point = Walk::new(cut.clone()).write(tables, no, node)?;
                 (RevocationPoint::new(cut.last()).next(), Some(point))
             }
+            WriteAccess::Erased => (ERASED, Some(RevocationPoint::new(None))),
         };
         let row = AccessRow {
             record,
@@ -243,10 +246,11 @@ impl AccessRow {
         tables: &TableSet<impl Transaction>,
         no: TopicNo,
     ) -> Result<bool> {
-        Ok(matches!(
-            self.control(tables, no)?,
-            Some(Control::Revoke { last: None, .. })
-        ))
+        Ok(self.record == ERASED
+            || matches!(
+                self.control(tables, no)?,
+                Some(Control::Revoke { last: None, .. })
+            ))
     }
 
     /// `None` in a topic of a closed space.
@@ -284,6 +288,9 @@ impl AccessRow {
         no: TopicNo,
         node: &NodeId,
     ) -> Result<WriteAccess> {
+        if self.record == ERASED {
+            return Ok(WriteAccess::Erased);
+        }
         let walk = Walk::read(tables, no, node, self)?;
         Ok(walk.map_or(WriteAccess::All, |walk| {
             WriteAccess::UpTo(walk.cut().clone())

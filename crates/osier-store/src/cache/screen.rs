@@ -12,6 +12,7 @@ use osier_view::{ScreenEdit, ScreenPart};
 use redb::ReadableTable;
 
 use crate::{
+    acl::access,
     commit::topic_txn::TopicTxn,
     error::{Cause, Result, StoreError},
     log,
@@ -109,6 +110,9 @@ pub(super) fn replace(topic: &mut TopicTxn<'_, '_>, edit: &ScreenEdit) -> Result
     };
     let mut staying = BTreeSet::new();
     for entry in &edit.entries {
+        if access::keeps_nothing(topic.tables, no, &entry.signer())? {
+            continue;
+        }
         let entry = retraction::without_retracted_text(topic, entry)?;
         staying.insert(entry.hash());
         put(topic, &entry)?;
@@ -141,6 +145,18 @@ pub(crate) fn retract(
 pub(crate) fn forget(topic: &mut TopicTxn<'_, '_>, target: EntryHash) -> Result<()> {
     let named = named_by(topic.tables, topic.no, target)?;
     remove(topic, &named)
+}
+
+/// Removes what an erased author has written.
+pub(crate) fn remove_author(topic: &mut TopicTxn<'_, '_>, author: NodeId) -> Result<()> {
+    let mut written = Vec::new();
+    for row in topic.tables.screen_entry.scan(key::prefix(topic.no))? {
+        let (key, row) = row?;
+        if log::trusted(decode(row.value())?)?.signer() == author {
+            written.push(*key.value());
+        }
+    }
+    remove(topic, &written)
 }
 
 fn named_by(tables: &Tables<'_>, no: TopicNo, target: EntryHash) -> Result<Vec<Key>> {

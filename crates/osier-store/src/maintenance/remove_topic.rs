@@ -7,6 +7,7 @@ use osier_core::TopicId;
 use osier_view::Lsn;
 use redb::ReadableTable;
 
+use super::scrub::{self, UNSCRUBBED};
 use crate::{
     error::{Result, StoreError},
     index::projection::LogChange,
@@ -79,9 +80,16 @@ impl Store {
             let tables = &mut txn.tables;
             let mut budget = bytes;
             clear_rows(tables, no, &mut budget)?;
-            if budget == 0 {
+            // Only a later transaction can rebuild the pages that the topic has shared with its neighbours (`STO-220`).
+            if budget < bytes {
                 return Ok(false);
             }
+            scrub::rewrite_around(&mut tables.log, key::prefix(no))?;
+            scrub::rewrite_around(&mut tables.body, key::prefix(no))?;
+            scrub::rewrite_around(&mut tables.waiting, key::prefix(no))?;
+            scrub::rewrite_around(&mut tables.screen_entry, key::prefix(no))?;
+            tables.meta.insert(UNSCRUBBED, [].as_slice())?;
+            self.raise_retraction_flag();
             // `point` goes last: projections read it for as long as the topic is listed.
             tables.point.remove(&key::topic(no))?;
             offload::forget(tables, no)?;

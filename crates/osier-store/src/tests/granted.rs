@@ -265,7 +265,7 @@ fn valid(all: &[Verified<Entry>]) -> Vec<Verified<Entry>> {
         match words.get(&author) {
             _ if author == node(OWNER) => true,
             Some((_, osier_core::WriteAccess::All)) => true,
-            None => false,
+            None | Some((_, osier_core::WriteAccess::Erased)) => false,
             Some((_, osier_core::WriteAccess::UpTo(cut))) => {
                 let mut part = BTreeSet::new();
                 let mut next = cut.last().map(|(seq, head)| (seq.get(), head));

@@ -63,7 +63,11 @@ impl Store {
                 self.raise_retraction_flag();
             }
             Ok(())
-        })
+        })?;
+        if name == SpaceNote::Hosting {
+            self.note_hosting_changed();
+        }
+        Ok(())
     }
 }
 

@@ -5,7 +5,9 @@
 
 use std::{collections::VecDeque, sync::Arc};
 
-use osier_core::{Duration, Instant, LinkKey, MemberId, NodeId, NodeSecret, RecordHash};
+use osier_core::{
+    Duration, Instant, LinkKey, MemberId, NodeId, NodeSecret, RecordHash, SpaceLinkKind,
+};
 use osier_roster::{
     Change, Exchange, Handover, LinkKind, Log, Refusal, Request, Server, Submission, Term,
 };
@@ -42,11 +44,15 @@ pub enum RosterCommand {
         /// A recovery link that signs in place of this device.
         signer: Option<NodeSecret>,
     },
+    /// Keeps this member's other devices. It is signed for each roster anew, so a device that has just been added stays.
+    RemoveDevice(NodeId),
     /// Makes this node a device, of a new member or of the link's.
     Join {
         link: NodeSecret,
         /// The record that the link names.
         record: RecordHash,
+        /// What the link says of itself, which the roster must confirm.
+        kind: Option<SpaceLinkKind>,
         /// The recovery link of a new member.
         recovery: LinkKey,
     },
@@ -131,7 +137,7 @@ impl RosterCommand {
                 owner_key: link, ..
             } => Some(link),
             Self::Change { signer, .. } => signer.as_ref(),
-            Self::Found(_) | Self::AcceptLosses => None,
+            Self::Found(_) | Self::RemoveDevice(_) | Self::AcceptLosses => None,
         }
     }
 
@@ -139,7 +145,10 @@ impl RosterCommand {
         match self {
             Self::Found(term) => Some(&term.draft().sequencer),
             Self::Term { plan, .. } => plan.sequencer.as_ref(),
-            Self::Change { .. } | Self::Join { .. } | Self::AcceptLosses => None,
+            Self::Change { .. }
+            | Self::RemoveDevice(_)
+            | Self::Join { .. }
+            | Self::AcceptLosses => None,
         }
     }
 
@@ -155,11 +164,38 @@ impl RosterCommand {
                     Request::sign(secret, log.roster(), change.clone()).map_err(invalid)?,
                 )
             }
-            (Self::Join { link, recovery, .. }, Some(log)) => {
+            (Self::RemoveDevice(device), Some(log)) => {
+                let roster = log.roster();
+                let me = roster
+                    .live_member_of(cx.me)
+                    .and_then(|me| roster.member(me));
+                let mut kept = me
+                    .ok_or_else(|| roster_refusal(&Refusal::NotMember))?
+                    .devices
+                    .clone();
+                if !kept.remove(device) {
+                    return Err(roster_refusal(&Refusal::UnknownDevice(*device)));
+                }
+                let change = Change::KeepDevices(kept);
+                Submission::Request(Request::sign(cx.secret, roster, change).map_err(invalid)?)
+            }
+            (
+                Self::Join {
+                    link,
+                    kind,
+                    recovery,
+                    ..
+                },
+                Some(log),
+            ) => {
                 let roster = log.roster();
                 let known = roster
                     .open_link(LinkKey::of(link))
                     .map_err(|refusal| roster_refusal(&refusal))?;
+                if kind.is_some_and(|kind| !known.kind.is(kind)) {
+                    let why = "the link would do something else than it says, so it was not used; ask for a new one";
+                    return Err(RosterError::NotPermitted(why.to_owned()));
+                }
                 Submission::Request(match known.kind {
                     LinkKind::Invite { .. } => Request::join(cx.secret, roster, link, *recovery),
                     LinkKind::Device | LinkKind::Recovery => {
@@ -466,6 +502,10 @@ impl Commands {
         if command.is_repeated && *refusal == Refusal::Busy {
             command.not_before = retry_at;
             return;
+        }
+        // A server that has lost records, or cannot use its store, may have recorded the earlier copy.
+        if command.is_repeated && matches!(refusal, Refusal::Incomplete | Refusal::Storage) {
+            return self.finish(Err(RosterError::Unanswered.into()), cx);
         }
         command.signed = None;
         command.is_in_doubt = false;

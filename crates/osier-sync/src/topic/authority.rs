@@ -116,10 +116,7 @@ impl Authority {
 
     /// What the roster still counts of a device without write access.
     pub(super) fn cut_of(&self, node: NodeId) -> Option<Cut> {
-        match self.roster()?.write_access(node)? {
-            WriteAccess::UpTo(cut) => Some(cut),
-            WriteAccess::All => None,
-        }
+        self.roster()?.write_access(node)?.into_cut()
     }
 
     /// Why this node must not write now.

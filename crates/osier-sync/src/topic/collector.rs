@@ -12,11 +12,11 @@ use crate::{
     context::Context,
     cuts::Review,
     input::{AskId, SessionEvent, SessionKey},
-    limit::{OFFERS_SERVED_MAX, ROSTER_RETRY_MS},
+    limit::ROSTER_RETRY_MS,
     output::{AdmitSession, Output},
     routes::Side,
     space::CAN_SEQUENCE,
-    topic::{base::Base, commits::Origin, history::History, offers::Offers},
+    topic::{base::Base, commits::Origin, history::History, offers::Offers, server::asker},
 };
 
 #[derive(Debug, Default)]
@@ -80,7 +80,7 @@ impl Collector {
         if let Some(reason) = offer_refusal(base, client, named, cx) {
             return cx.push(Output::refusal(ask, hello, reason, ROSTER_RETRY_MS));
         }
-        let key = cx.next_session(client, Side::Collector);
+        let key = cx.serve(Side::Collector, asker(base, client));
         if base.authority.is_closed() && hello.role == Role::Archive {
             self.returning.insert(key);
         }
@@ -149,7 +149,10 @@ fn offer_refusal(
     named: Option<RecordHash>,
     cx: &Context<'_>,
 ) -> Option<RefuseReason> {
-    let is_busy = base.is_stopping() || cx.routes.count(Side::Collector, None) >= OFFERS_SERVED_MAX;
+    let is_busy = base.is_stopping()
+        || !cx
+            .routes
+            .has_place(Side::Collector, asker(base, client), cx.now);
     let collects = base.ticket().owner() == cx.me
         || !base.authority.is_closed() && base.authority.is_archive(cx.me);
     if CAN_SEQUENCE && collects && base.mode.serves() {

@@ -6,9 +6,11 @@ pub(super) mod respond;
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use osier_core::{Instant, NodeId, Seq, SessionId};
+use osier_core::{Instant, NodeId, Role, Seq, SessionId};
 use osier_policy::{Heard, Outcome};
-use osier_session::{Checkpoints, FailureReason, Hello, Mode, ProviderEnd, RefuseReason, Verdict};
+use osier_session::{
+    Checkpoints, FailureReason, Hello, Members, Mode, ProviderEnd, RefuseReason, Verdict,
+};
 
 use crate::{
     context::Context,
@@ -16,6 +18,7 @@ use crate::{
     limit,
     output::{AdmitSession, Output},
     routes::Side,
+    shares::{Holder, Tenant},
     topic::{
         base::Base,
         commits::Origin,
@@ -82,10 +85,11 @@ impl Inbound {
         if !base.mode.serves() {
             return Some((RefuseReason::NotProvider, limit::LIGHT_RETRY_MS));
         }
-        let is_full = cx.routes.served(None) >= limit::SESSIONS_SERVED_MAX
-            || cx.routes.served(Some(client)) >= limit::SESSIONS_PER_PEER_MAX;
+        let has_place = cx
+            .routes
+            .has_place(Side::Provider, asker(base, client), cx.now);
         // Replacing a session needs no free slot.
-        if is_full && self.session_to_replace(client).is_none() {
+        if !has_place && self.session_to_replace(client).is_none() {
             return overloaded;
         }
         // One session per pair (`SES-206`): a running one wins, else that of the smaller node id.
@@ -128,7 +132,7 @@ impl Inbound {
             base.peers.end_serving(key);
             cx.abandon_session(key);
         }
-        let key = cx.next_session(client, Side::Provider);
+        let key = cx.serve(Side::Provider, asker(base, client));
         let stand_in = compat::stand_in_for_client((cx.topic, client), hello, cx.wall);
         let session = InboundSession {
             opened: cx.now,
@@ -258,7 +262,10 @@ impl Inbound {
         let Some(session) = self.sessions.remove(&key) else {
             return;
         };
-        if matches!(end, ProviderEnd::Failed(FailureReason::Overloaded { .. })) {
+        // Otherwise it was displaced.
+        if matches!(end, ProviderEnd::Failed(FailureReason::Overloaded { .. }))
+            && base.role() == Role::Replay
+        {
             replay::on_upload_declined(base, completion, session.client, cx);
         }
         if is_served {
@@ -334,6 +341,16 @@ impl Inbound {
             assert!(of_client.count() <= 2, "a client has at most two sessions");
         }
     }
+}
+
+/// A client, and the share on which its requests count.
+pub(super) fn asker(base: &Base, client: NodeId) -> (NodeId, Holder) {
+    let ticket = base.ticket();
+    let tenant = ticket
+        .closed_space()
+        .map_or(Tenant::Owner(ticket.owner()), Tenant::ClosedSpace);
+    let member = base.authority.authors().member(client);
+    (client, Holder { tenant, member })
 }
 
 #[cfg(test)]

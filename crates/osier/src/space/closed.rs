@@ -24,7 +24,7 @@ mod servers;
 
 use std::sync::Arc;
 
-use osier_core::{Manifest, MemberId, NodeId, RecordHash, Ticket, Timestamp, Writing};
+use osier_core::{Manifest, MemberId, NodeId, RecordHash, Ticket, Timestamp, TopicId, Writing};
 use osier_roster::{Change, Log, Writers};
 use osier_runtime::{stored_roster, topic_ticket};
 use osier_status::{CommandError, RosterError};
@@ -32,9 +32,12 @@ use osier_store::TopicRecord;
 use osier_sync::{Authors, RosterCommand};
 
 pub(super) use self::retractions::AdminRetractions;
-pub use self::roster::{
-    Halt, Invite, LostChange, Member, MemberRole, Membership, Roster, RosterTopic, RosterWatch,
-    SetAside,
+pub use self::{
+    hosting::IssuedToken,
+    roster::{
+        Halt, Invite, LostChange, Member, MemberRole, Membership, Roster, RosterTopic, RosterWatch,
+        SetAside,
+    },
 };
 use crate::{Error, NodeError, Osier, Result, Space, Topic, node::JoinPlan};
 
@@ -56,6 +59,12 @@ impl Space {
     /// Whether only the members in a [`Roster`] get its topics. See [`Osier::create_closed_space`].
     pub fn is_closed(&self) -> bool {
         self.control.is_closed()
+    }
+
+    /// Every device that it has had, with its member. For the local API, which takes short ids.
+    #[doc(hidden)]
+    pub fn all_devices(&self) -> Result<Vec<(NodeId, MemberId)>> {
+        Ok(self.log()?.roster().all_devices().collect())
     }
 
     fn log(&self) -> Result<Arc<Log>> {
@@ -123,6 +132,12 @@ impl Topic {
     /// Whether it belongs to a closed space.
     pub fn is_closed(&self) -> bool {
         self.ticket.closed_space().is_some()
+    }
+
+    /// Also for a topic that the space has removed. For the local API.
+    #[doc(hidden)]
+    pub fn closed_space_id(&self) -> Option<TopicId> {
+        self.ticket.closed_space()
     }
 
     /// In a closed space: the member whose device an entry's author is.

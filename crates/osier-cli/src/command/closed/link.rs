@@ -1,9 +1,9 @@
-//! Links and server tokens. Each is alone on standard output, so that a script can capture it.
+//! Links. Each is alone on standard output, so that a script can capture it.
 
 use std::io;
 
 use osier_api::{
-    AddServerToken, AddSpaceLink, Membership, Roster, ServerToken, Space, SpaceLink, SpaceLinkKind,
+    AddSpaceLink, LinkPreview, Membership, PreviewLink, Roster, Space, SpaceLink, SpaceLinkKind,
     hex,
 };
 
@@ -11,6 +11,7 @@ use crate::{
     client::Client,
     command::{Context, space::path},
     failure::{Failure, Result},
+    text::one_line,
 };
 
 pub(super) fn invite(
@@ -30,6 +31,20 @@ pub(super) fn invite(
         "made invite {key}; whoever has it can join with `osier space join`, so send it privately:"
     ));
     context.out.print(&link, &link.link)
+}
+
+pub(super) fn preview(context: &Context, link: String) -> Result {
+    let preview: LinkPreview = context
+        .connect_or_create()?
+        .post("/v1/link-preview", &PreviewLink { link })?;
+    let space = format!(
+        "space {} ({})",
+        one_line(&preview.name),
+        preview.space.short()
+    );
+    context
+        .out
+        .print(&preview, format!("{space}\n{}", preview.text))
 }
 
 pub(super) fn device(context: &Context, space: &str) -> Result {
@@ -62,20 +77,6 @@ pub(super) fn forget_recovery(context: &Context, space: &str) -> Result {
         &roster,
         "erased the recovery link from this node; saved copies stay valid",
     )
-}
-
-pub(super) fn server_token(context: &Context, spaces: u32, expires_in: Option<String>) -> Result {
-    let request = AddServerToken {
-        spaces: Some(spaces),
-        expires_in,
-    };
-    let token: ServerToken = context
-        .connect_running()?
-        .post("/v1/server-tokens", &request)?;
-    context.out.note(
-        "a token for `osier space new NAME --closed --server TOKEN`; it cannot be withdrawn:",
-    );
-    context.out.print(&token, &token.token)
 }
 
 /// Says nothing on a device that does not have the recovery link, such as a member's second.

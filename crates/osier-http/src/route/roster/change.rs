@@ -19,6 +19,14 @@ pub(super) async fn apply(space: &Space, change: &RosterChange) -> ApiResult<()>
     let recovery = change.recovery_link.as_deref();
     let recovery = recovery.map(pasted::recovery_link).transpose()?;
     let done = match action {
+        RosterAction::RemoveMember if change.retract == Some(true) => {
+            let member = resolve::roster::author(space, text(change.member.as_ref()))?;
+            let is_listed = roster.members.iter().any(|listed| listed.id == member);
+            if is_listed && change.keep_invites == Some(true) {
+                space.remove_member_keeping_invites(member).await?;
+            }
+            space.retract_member(member).await
+        }
         RosterAction::RemoveMember if change.keep_invites == Some(true) => {
             space.remove_member_keeping_invites(member()?).await
         }
@@ -33,6 +41,10 @@ pub(super) async fn apply(space: &Space, change: &RosterChange) -> ApiResult<()>
             let kept = named.map(|named| resolve::roster::own_device(&roster, named));
             let kept: Vec<_> = kept.collect::<ApiResult<_>>()?;
             space.keep_devices(&kept).await
+        }
+        RosterAction::RemoveDevice => {
+            let device = resolve::roster::own_device(&roster, text(change.node.as_ref()))?;
+            space.remove_device(device).await
         }
         RosterAction::Quit => space.end_membership().await,
         RosterAction::CloseInvite => {
@@ -71,7 +83,7 @@ pub(super) async fn apply(space: &Space, change: &RosterChange) -> ApiResult<()>
 /// The fields that an action needs, and those that it may have.
 const fn fields_of(action: RosterAction) -> (&'static [&'static str], &'static [&'static str]) {
     match action {
-        RosterAction::RemoveMember => (&["member"], &["keep_invites"]),
+        RosterAction::RemoveMember => (&["member"], &["keep_invites", "retract"]),
         RosterAction::SetRole => (&["member", "role"], &[]),
         RosterAction::KeepDevices => (&["devices"], &[]),
         RosterAction::Quit | RosterAction::DismissLoss => (&[], &[]),
@@ -79,7 +91,7 @@ const fn fields_of(action: RosterAction) -> (&'static [&'static str], &'static [
         RosterAction::AddReader | RosterAction::RemoveReader => (&["topic", "member"], &[]),
         RosterAction::RenameTopic => (&["topic", "name"], &[]),
         RosterAction::AddArchive => (&["server"], &[]),
-        RosterAction::RemoveArchive => (&["node"], &[]),
+        RosterAction::RemoveArchive | RosterAction::RemoveDevice => (&["node"], &[]),
         RosterAction::Move => (&["server"], &["recovery_link"]),
         RosterAction::HandOver => (&["member"], &["recovery_link"]),
         RosterAction::TakeSetAside | RosterAction::DismissSetAside => {
@@ -96,6 +108,7 @@ fn check_fields(change: &RosterChange) -> ApiResult<()> {
     for (field, is_given) in [
         ("member", change.member.is_some()),
         ("keep_invites", change.keep_invites.is_some()),
+        ("retract", change.retract.is_some()),
         ("role", change.role.is_some()),
         ("devices", change.devices.is_some()),
         ("invite", change.invite.is_some()),

@@ -101,6 +101,12 @@ impl Repair<'_> {
                 self.amend(self.sequencer.now, doubt.clone());
             }
             Body::Amendment {
+                amendment: doubt @ Amendment::Reinstate(_),
+                ..
+            } if self.dropped.is_witnessed() => {
+                self.amend(self.sequencer.now, doubt.clone());
+            }
+            Body::Amendment {
                 amendment: Amendment::Propose { dropped, .. },
                 ..
             } => self.propose(record, *dropped),
@@ -197,7 +203,7 @@ impl Repair<'_> {
             Change::Join { .. } | Change::AddDevice { .. } => {
                 self.dropped.is_witnessed() || self.kept.contains(&Grant::Device(request.signer()))
             }
-            Change::Retract { .. } | Change::CreateTopic(_) => {
+            Change::Retract { .. } | Change::Erase(_) | Change::CreateTopic(_) => {
                 self.dropped.is_witnessed()
                     || roster
                         .live_member_of(request.signer())
@@ -218,7 +224,7 @@ impl Repair<'_> {
         let is_admin = roster
             .live_member_of(signer)
             .is_some_and(|member| roster.is_admin(member));
-        if is_admin || !matches!(request.change(), Change::Retract { .. }) {
+        if is_admin || !request.change().is_retraction() {
             return false;
         }
         let rights = [
@@ -243,10 +249,9 @@ impl Repair<'_> {
             .iter()
             .filter_map(Record::request);
         requests.any(|request| {
-            matches!(
-                request.change(),
-                Change::Retract { .. } | Change::CreateTopic(_)
-            ) && branch.roster.member_of(request.signer()) == Some(member)
+            let change = request.change();
+            (change.is_retraction() || matches!(change, Change::CreateTopic(_)))
+                && branch.roster.member_of(request.signer()) == Some(member)
         })
     }
 

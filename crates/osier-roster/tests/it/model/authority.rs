@@ -451,6 +451,8 @@ impl Step<'_> {
                 (_, WriteAccess::All) => self.after.served.contains(pair),
                 (WriteAccess::All, WriteAccess::UpTo(_)) => *access == cut,
                 (WriteAccess::UpTo(_), WriteAccess::UpTo(_)) => access == earlier,
+                // The model asks for no erasure.
+                (WriteAccess::Erased, _) | (_, WriteAccess::Erased) => false,
             };
             self.require(is_right, "other entries count than should");
         }

@@ -172,6 +172,7 @@ fn a_peer_that_reads_nothing_loses_the_stream() {
     for most in [
         vec![SMALL; ROSTER_MESSAGES_UNSENT_MAX],
         vec![
+            branch(vec![record(0); 2 * RECORDS_MAX]),
             branch(vec![record(0); RECORDS_MAX]),
             branch(vec![record(0)]),
         ],

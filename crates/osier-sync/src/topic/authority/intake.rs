@@ -115,9 +115,9 @@ impl Intake {
             return Vec::new();
         };
         let mut notes = Vec::new();
-        for author in self.affected_authors(log) {
+        for author in self.affected_authors(topic, log) {
             let access = log.write_access(topic, author);
-            if self.access[&author].as_ref() != Some(&access) {
+            if self.access.get(&author).and_then(Option::as_ref) != Some(&access) {
                 notes.push(Note::Access(author, access));
             }
         }
@@ -145,7 +145,7 @@ impl Intake {
 
     /// The authors whose access a roster may have changed. A record that is no decision affects only its signer, so
     /// a join costs the same however many have written.
-    fn affected_authors(&self, log: &Log) -> BTreeSet<NodeId> {
+    fn affected_authors(&self, topic: TopicId, log: &Log) -> BTreeSet<NodeId> {
         let applied = self.applied.as_ref().filter(|applied| {
             !self.has_failed
                 && applied.halt() == log.halt()
@@ -153,7 +153,9 @@ impl Intake {
                 && log.contains(applied.roster().head())
         });
         let Some(applied) = applied else {
-            return self.access.keys().copied().collect();
+            // A saved screen can show an author of whom the log has nothing.
+            let erased = log.roster().erased_writers(topic);
+            return self.access.keys().copied().chain(erased).collect();
         };
         let added = &log.records()[applied.records().len()..];
         let requests = added.iter().filter_map(Record::request);
@@ -188,7 +190,9 @@ impl RosterAuthority {
             let access = self.write_access(author);
             let is_taken = match access {
                 None => false,
-                Some(WriteAccess::UpTo(_)) => is_vouched_for || !drops_unlinked,
+                Some(WriteAccess::UpTo(_) | WriteAccess::Erased) => {
+                    is_vouched_for || !drops_unlinked
+                }
                 Some(WriteAccess::All) => !self.intake.is_frozen(author),
             };
             if !is_taken && !is_cache {

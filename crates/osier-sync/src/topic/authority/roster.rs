@@ -106,7 +106,9 @@ impl RosterAuthority {
                 "a closed space has no messages of its own; write in one of its topics"
             }
             None => "this node is an archive of the space and no member, so it cannot write",
-            Some(WriteAccess::UpTo(_)) => "this member may not write in the topic; ask an admin",
+            Some(WriteAccess::UpTo(_) | WriteAccess::Erased) => {
+                "this member may not write in the topic; ask an admin"
+            }
         };
         Some(RosterError::NotPermitted(why.to_owned()))
     }
@@ -203,7 +205,8 @@ impl RosterAuthority {
     }
 
     /// The archives whose answers a step from `before` to `log` voids. Another archive may have taken entries from a device
-    /// whose removal it had not heard of. The sequencer cannot have, unless it is a new one (`CLO-8`).
+    /// whose removal it had not heard of. The sequencer cannot have, unless it is a new one. An erasure voids its answers
+    /// too (`CLO-8`).
     pub(crate) fn narrow(&mut self, before: &Log, log: &Log, now: Instant) -> BTreeSet<NodeId> {
         let is_same_term = before.terms().last() == log.terms().last();
         if is_same_term && before.roster().last_removal() == log.roster().last_removal() {
@@ -211,7 +214,7 @@ impl RosterAuthority {
         }
         self.narrowed_at = now;
         let mut doubted: BTreeSet<NodeId> = before.roster().archives().keys().copied().collect();
-        if is_same_term {
+        if is_same_term && before.roster().erasures() == log.roster().erasures() {
             doubted.remove(&log.roster().sequencer());
         }
         doubted

@@ -27,7 +27,7 @@ impl Commits {
     ) -> bool {
         let cause = match error {
             DiskError::Full(_) => "its disk is full".to_owned(),
-            DiskError::TopicFull(_) => error.to_string(),
+            DiskError::TopicFull(_) | DiskError::TokenFull(..) => error.to_string(),
             DiskError::Other(_) => return false,
         };
         let until = cx.now.after(REFUSAL_LASTS);

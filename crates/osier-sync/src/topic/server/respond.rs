@@ -6,6 +6,7 @@
 use osier_core::{NodeId, Role, SessionId};
 use osier_session::{Checkpoints, Hello, RefuseReason, RequestKind};
 
+use super::asker;
 use crate::{
     context::Context,
     input::{AskId, SessionEvent, SessionKey},
@@ -39,7 +40,7 @@ pub(crate) fn on_question(
     if side == Side::Refresher && base.peers.contains(&client) {
         completion.history.remember_role(base, client, Role::Replay);
     }
-    let key = cx.next_session(client, side);
+    let key = cx.serve(side, asker(base, client));
     let session = SessionId::from_bytes(cx.random_bytes());
     let completeness = completion.completeness_for(base, client, cx.now);
     let mut peers = Vec::new();
@@ -149,15 +150,6 @@ fn refusal(
     if base.is_stopping() {
         return Some((RefuseReason::Restarting, limit::EXCERPT_RETRY_MS));
     }
-    let (all_max, per_peer_max) = match side {
-        Side::Publisher => (
-            limit::SUBSCRIPTIONS_SERVED_MAX,
-            limit::SUBSCRIPTIONS_PER_PEER_MAX,
-        ),
-        Side::Refresher => (limit::REFRESHES_SERVED_MAX, limit::CACHES_MAX),
-        _ => (limit::EXCERPTS_SERVED_MAX, limit::EXCERPTS_PER_PEER_MAX),
-    };
-    let is_full = cx.routes.count(side, None) >= all_max
-        || cx.routes.count(side, Some(client)) >= per_peer_max;
-    is_full.then_some((RefuseReason::Overloaded, limit::EXCERPT_RETRY_MS))
+    let has_place = cx.routes.has_place(side, asker(base, client), cx.now);
+    (!has_place).then_some((RefuseReason::Overloaded, limit::EXCERPT_RETRY_MS))
 }

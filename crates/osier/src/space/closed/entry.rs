@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use osier_core::{EntryHash, LinkKey, MemberId, Role, ServerToken, SpaceLink, Ticket, TopicSecret};
-use osier_roster::{LinkKind, Log, Server, TermDraft};
+use osier_core::{
+    EntryHash, LinkKey, MemberId, Role, ServerToken, SpaceLink, SpaceLinkKind, Ticket, TopicSecret,
+};
+use osier_roster::{Change, Log, Record, Server, TermDraft};
 use osier_runtime::{random_bytes, wall_clock};
 use osier_status::RosterError;
 use osier_sync::{RosterCommand, has_joined, retracted_beyond_cut};
@@ -183,6 +185,7 @@ impl Space {
         let join = RosterCommand::Join {
             link: link.secret(),
             record: link.record(),
+            kind: link.kind(),
             recovery: LinkKey::of(&SpaceLink::secret_of(&seed)),
         };
         let Err(error) = self.command(join).await else {
@@ -256,16 +259,27 @@ impl Space {
     fn require_own(&self, link: &SpaceLink) -> Result<()> {
         let log = self.log()?;
         let me = log.roster().live_member_of(self.node.id());
-        match log.roster().links().get(&link.key()) {
-            Some(open)
-                if !matches!(open.kind, LinkKind::Invite { .. }) && Some(open.maker) != me =>
-            {
-                let why = "this node is a device of another member, and stays that; use the link on a new node";
-                Err(refused(RosterError::NotPermitted(why.to_owned())))
-            }
-            _ => Ok(()),
+        if member_behind(&log, link).is_some_and(|member| Some(member) != me) {
+            let why = "this node is a device of another member, and stays that; use the link on a new node: another data folder, or a browser without this site's data";
+            return Err(refused(RosterError::NotPermitted(why.to_owned())));
         }
+        Ok(())
     }
+}
+
+/// The member to which a link adds a device, also if it is a device link that has ended.
+fn member_behind(log: &Log, link: &SpaceLink) -> Option<MemberId> {
+    let roster = log.roster();
+    if let Some(open) = roster.links().get(&link.key()) {
+        return (!open.kind.is(SpaceLinkKind::Invite)).then_some(open.maker);
+    }
+    let opening = Change::OpenDeviceLink(link.key());
+    let mut requests = log.records().iter().rev().filter_map(Record::request);
+    roster.member_of(
+        requests
+            .find(|request| *request.change() == opening)?
+            .signer(),
+    )
 }
 
 fn effect_of_return(erased: &[EntryHash]) -> String {

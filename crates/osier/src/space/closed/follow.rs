@@ -6,10 +6,11 @@ use std::{
     time::Duration,
 };
 
+use osier_core::TopicId;
 use osier_runtime::{Rosters, uses_relays};
 use tokio::sync::watch;
 
-use crate::{Error, Osier, Result, Space, node::Inner, topic::with_addresses};
+use crate::{Error, Osier, Result, Space, leftover::Kept, node::Inner, topic::with_addresses};
 
 /// The wait after a topic could not be joined, as on a full disk.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
@@ -55,7 +56,9 @@ async fn follow_all(node: Weak<Inner>, mut rosters: watch::Receiver<Rosters>) {
                 }
                 Err(Error::Stopped) => return,
                 Err(error) => {
-                    health.fail(format_args!("cannot join the space's topics: {error}"));
+                    health.fail(format_args!(
+                        "cannot follow the space's list of topics: {error}"
+                    ));
                     has_failed = true;
                 }
             }
@@ -69,7 +72,7 @@ async fn follow_all(node: Weak<Inner>, mut rosters: watch::Receiver<Rosters>) {
 }
 
 impl Space {
-    /// Joins the topics that this node reads, and gives them their present names.
+    /// Joins the topics that this node reads, gives them their present names, and deletes those that are erased.
     #[doc(hidden)]
     pub async fn follow_roster(&self) -> Result<()> {
         let inner = &self.node.inner;
@@ -86,6 +89,27 @@ impl Space {
         for listed in self.listed()? {
             self.join_listed(&listed).await?;
         }
+        let log = self.control.roster_log()?;
+        let erased: Vec<TopicId> = log.iter().flat_map(|log| log.erased_topics()).collect();
+        for topic in erased {
+            self.delete_locally(topic).await?;
+        }
         Ok(())
+    }
+
+    /// The bucket's copy goes first, because only the topic's record says where it is (`ROS-24`).
+    async fn delete_locally(&self, id: TopicId) -> Result<()> {
+        let _guard = self.node.inner.spaces.membership.lock().await;
+        let known = self.node.topic(id).ok();
+        let Some(topic) = known.filter(|topic| topic.ticket.closed_space() == Some(self.id()))
+        else {
+            return Ok(());
+        };
+        // No upload can begin after this.
+        if let Some(node) = self.node.inner.running() {
+            node.close(id).await?;
+        }
+        topic.delete_bucket_copy().await?;
+        self.node.remove_topic(id, Kept::Nothing).await
     }
 }

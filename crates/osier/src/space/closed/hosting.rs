@@ -1,25 +1,45 @@
 //! This node as the server of other people's closed spaces (`CLO-3`).
 
-use std::{sync::Weak, time::Duration};
+use std::{collections::BTreeMap, sync::Weak, time::Duration};
 
-use osier_core::{Hosting, KeyCache, Role, ServerToken, Ticket, Timestamp};
+use osier_core::{Hosting, KeyCache, Role, ServerToken, Ticket, Timestamp, TokenId, TopicId};
 use osier_runtime::{HostAsk, random_bytes, wall_clock};
 use osier_session::{HostRefusal, HostRequest};
 use osier_store::SpaceNote;
 use tokio::sync::mpsc;
 
 use crate::{
-    Error, Osier, Result,
+    Error, Osier, Result, Space,
     light::JoinRole,
     node::{Inner, JoinPlan},
     page::blocking,
 };
 
+/// A server token, as its server knows it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct IssuedToken {
+    /// As [`ServerToken::id`].
+    pub id: TokenId,
+    /// How many spaces it is for. `None` for a token of release 0.3.0, which is listed once it has a space.
+    pub spaces_max: Option<u32>,
+    /// After this, it brings no further space.
+    pub until: Option<Timestamp>,
+    /// See [`Osier::withdraw_server_token`].
+    pub is_withdrawn: bool,
+    /// See [`Osier::limit_server_token`].
+    pub bytes_max: Option<u64>,
+    /// The spaces that this node has taken with it.
+    pub spaces: Vec<TopicId>,
+    /// What their entries take on this node.
+    pub bytes: u64,
+}
+
 impl Osier {
     /// Issues a token with which somebody can put up to `spaces` closed spaces on this node, within `lifetime`.
     ///
-    /// This node then archives them, and can read them. A token cannot be withdrawn, and leaving a space frees its
-    /// place. The token names this node's present addresses.
+    /// This node then archives them, and can read them. Leaving a space frees its place.
+    /// The token names this node's present addresses.
     ///
     /// # Errors
     /// If `spaces` is 0, the node is offline, or it runs in a browser.
@@ -43,7 +63,80 @@ impl Osier {
             spaces,
             until,
         };
+        self.inner
+            .store()?
+            .edit_server_token(TokenId::from_bytes(hosting.id), |record| {
+                record.spaces = Some(spaces);
+                record.until = until;
+            })?;
         Ok(ServerToken::sign(self.inner.secret(), &hosting, addresses))
+    }
+
+    /// The tokens that this node has issued. It reads all entries of their spaces, to count the bytes.
+    ///
+    /// # Errors
+    /// If the store cannot be read.
+    pub async fn server_tokens(&self) -> Result<Vec<IssuedToken>> {
+        let store = self.inner.store()?;
+        let mut hosted = self.hosted_spaces()?;
+        blocking(move || {
+            let mut records = store.server_tokens()?;
+            for id in hosted.keys() {
+                records.entry(*id).or_default();
+            }
+            let mut tokens = Vec::new();
+            for (id, record) in records {
+                let spaces = hosted.remove(&id).unwrap_or_default();
+                tokens.push(IssuedToken {
+                    id,
+                    spaces_max: record.spaces,
+                    until: record.until,
+                    is_withdrawn: record.is_withdrawn,
+                    bytes_max: record.bytes_max,
+                    bytes: if spaces.is_empty() {
+                        0
+                    } else {
+                        store.token_bytes(id)?
+                    },
+                    spaces: spaces.iter().map(Space::id).collect(),
+                });
+            }
+            Ok(tokens)
+        })
+        .await
+    }
+
+    /// Takes no further space with a token, for good. Those that it has brought stay until [`Space::leave`].
+    ///
+    /// # Errors
+    /// If the store cannot be written.
+    pub async fn withdraw_server_token(&self, id: TokenId) -> Result<()> {
+        let store = self.inner.store()?;
+        blocking(move || Ok(store.edit_server_token(id, |record| record.is_withdrawn = true)?))
+            .await
+    }
+
+    /// Limits the bytes that the entries of a token's spaces take together, or lifts the limit. Beyond it, this node takes
+    /// no further message of theirs, and those stay pending on their authors' devices. Retractions and changes of the
+    /// roster go on.
+    ///
+    /// # Errors
+    /// If the store cannot be written.
+    pub async fn limit_server_token(&self, id: TokenId, bytes_max: Option<u64>) -> Result<()> {
+        let store = self.inner.store()?;
+        blocking(move || Ok(store.edit_server_token(id, |record| record.bytes_max = bytes_max)?))
+            .await
+    }
+
+    fn hosted_spaces(&self) -> Result<BTreeMap<TokenId, Vec<Space>>> {
+        let store = self.inner.store()?;
+        let mut hosted = BTreeMap::<_, Vec<_>>::new();
+        for space in self.spaces()? {
+            if let Some(token) = store.token_of(space.id())? {
+                hosted.entry(token).or_default().push(space);
+            }
+        }
+        Ok(hosted)
     }
 
     async fn host(&self, request: HostRequest) -> Result<std::result::Result<(), HostRefusal>> {
@@ -64,7 +157,12 @@ impl Osier {
                 return Ok(Ok(()));
             }
         }
-        if hosting.until.is_some_and(|until| until < wall_clock()) {
+        let record = store
+            .server_tokens()?
+            .remove(&TokenId::from_bytes(hosting.id));
+        if record.is_some_and(|record| record.is_withdrawn)
+            || hosting.until.is_some_and(|until| until < wall_clock())
+        {
             return Ok(Err(HostRefusal::Expired));
         }
         if !self.make_room(&hosting).await? {
@@ -87,27 +185,20 @@ impl Osier {
     /// Returns whether a token has a free place. A space without a roster gives up its place: its creation has
     /// failed, and nobody else would ever remove it.
     async fn make_room(&self, hosting: &Hosting) -> Result<bool> {
-        let store = self.inner.store()?;
-        let mut hosted = 0;
-        let mut empty = None;
-        for space in self.spaces()? {
-            let note = store.space_note(space.id(), SpaceNote::Hosting)?;
-            if note.is_none_or(|id| id != hosting.id) {
-                continue;
-            }
-            hosted += 1;
-            if space.control.roster_log()?.is_none() {
-                empty = Some(space);
-            }
-        }
-        if hosted < hosting.spaces {
+        let hosted = self
+            .hosted_spaces()?
+            .remove(&TokenId::from_bytes(hosting.id))
+            .unwrap_or_default();
+        if hosted.len() < hosting.spaces as usize {
             return Ok(true);
         }
-        let Some(empty) = empty else {
-            return Ok(false);
-        };
-        empty.leave().await?;
-        Ok(true)
+        for space in hosted {
+            if space.control.roster_log()?.is_none() {
+                space.leave().await?;
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 }
 
@@ -145,14 +236,7 @@ mod tests {
         let server = open("server").await;
         let owner = open("owner").await;
         let token = server.server_token(1, None).unwrap();
-        let hosted = || -> Vec<_> {
-            server
-                .spaces()
-                .unwrap()
-                .iter()
-                .map(crate::Space::id)
-                .collect()
-        };
+        let hosted = || -> Vec<_> { server.spaces().unwrap().iter().map(Space::id).collect() };
 
         let request = HostRequest {
             hosting: token.hosting().clone(),

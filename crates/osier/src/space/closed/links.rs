@@ -2,7 +2,7 @@
 
 use std::{num::NonZeroU32, time::Duration};
 
-use osier_core::{LinkKey, NodeSecret, RecordHash, SpaceLink};
+use osier_core::{LinkKey, NodeSecret, RecordHash, SpaceLink, SpaceLinkKind};
 use osier_roster::{Change, Handover};
 use osier_runtime::random_bytes;
 use osier_status::RosterError;
@@ -27,7 +27,7 @@ impl Space {
             .ok_or_else(|| Error::invalid("an invite has at least one use"))?;
         let lifetime_ms =
             lifetime.map(|lifetime| u64::try_from(lifetime.as_millis()).unwrap_or(u64::MAX));
-        self.open_link(|key| Change::Invite {
+        self.open_link(SpaceLinkKind::Invite, |key| Change::Invite {
             key,
             uses,
             lifetime_ms,
@@ -48,11 +48,16 @@ impl Space {
     /// # Errors
     /// As for any change: see [`RosterError`].
     pub async fn device_link(&self) -> Result<SpaceLink> {
-        self.open_link(Change::OpenDeviceLink).await
+        self.open_link(SpaceLinkKind::Device, Change::OpenDeviceLink)
+            .await
     }
 
-    async fn open_link(&self, change: impl FnOnce(LinkKey) -> Change) -> Result<SpaceLink> {
-        let seed = random_bytes()?;
+    async fn open_link(
+        &self,
+        kind: SpaceLinkKind,
+        change: impl FnOnce(LinkKey) -> Change,
+    ) -> Result<SpaceLink> {
+        let seed = kind.seed(random_bytes()?);
         let record = self
             .change(change(LinkKey::of(&SpaceLink::secret_of(&seed))))
             .await?;

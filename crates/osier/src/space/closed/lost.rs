@@ -1,7 +1,7 @@
 //! Says what a lost record did, for a person.
 
 use osier_core::{EntryHash, NodeId, TopicId};
-use osier_roster::{Amendment, Body, Change, Grant, Log, MemberRole, Record, Roster};
+use osier_roster::{Amendment, Body, Change, Erased, Grant, Log, MemberRole, Record, Roster};
 
 use super::LostChange;
 
@@ -66,7 +66,7 @@ fn describe(roster: &Roster, record: &Record) -> String {
             ..
         } => return "a topic or a retraction was found to be lost".to_owned(),
         Body::Amendment {
-            amendment: Amendment::Revise(_),
+            amendment: Amendment::Revise(_) | Amendment::Reinstate(_),
             ..
         } => return "retractions of a removed device were disputed".to_owned(),
         Body::Amendment { .. } => return "a loss was declared".to_owned(),
@@ -93,6 +93,8 @@ fn describe(roster: &Roster, record: &Record) -> String {
             return format!("topic {topic} lost the reader {member}");
         }
         Change::Retract { topic, message } => return retraction(*topic, *message),
+        Change::Erase(Erased::Topic(topic)) => ("a removed topic was deleted:", topic),
+        Change::Erase(Erased::Member(member)) => ("all that a member wrote was retracted:", member),
         Change::AddAdmin(member) => ("a member became an admin:", member),
         Change::RemoveAdmin(member) => ("an admin became a member:", member),
         Change::SetArchive(server) => ("an archive was added:", &server.node),

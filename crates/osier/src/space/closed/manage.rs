@@ -1,9 +1,11 @@
 //! The members, devices and topics of a closed space.
 
 use osier_core::{EntryHash, MemberId, NodeId, RecordHash, TopicId, Writing};
-use osier_roster::{Change, NewTopic, Readers, Writers};
+use osier_roster::{Change, Erased, NewTopic, Readers, Writers};
 use osier_runtime::random_bytes;
+use osier_sync::{RosterCommand, roster_refusal};
 
+use super::refused;
 use crate::{Error, Result, SetAside, Space, Topic, pending::await_delivery};
 
 /// Each of these changes the roster, and returns once this node has the record. While the space's server is away,
@@ -41,6 +43,59 @@ impl Space {
         .map(drop)
     }
 
+    /// Removes a member as [`Space::remove_member`] does, unless it is gone already, and deletes all that it has written:
+    /// its messages and values, from every device and in every topic. They leave no placeholders. Its devices cannot
+    /// return. If the call is interrupted, another one does the rest.
+    ///
+    /// It takes the owner if the member has been an admin, or has written in a private topic that this admin does not
+    /// read.
+    ///
+    /// # Errors
+    /// If this member may not, the space is not [upgraded](Space::upgrade), or the server is out of reach.
+    pub async fn retract_member(&self, member: MemberId) -> Result<()> {
+        let keeps_invites = false;
+        let is_listed = self.log()?.roster().member(member).is_some();
+        let removal = is_listed.then_some(Change::RemoveMember {
+            member,
+            keeps_invites,
+        });
+        self.erase(Erased::Member(member), removal).await
+    }
+
+    /// Removes a topic as [`Space::remove`] does, unless it is gone already, and has every node of the space delete what it
+    /// has of it, also an archive's bucket. Only the owner can. If the call is interrupted, another one does the rest.
+    ///
+    /// # Errors
+    /// If this member may not, the space is not [upgraded](Space::upgrade), or the server is out of reach.
+    pub async fn delete_topic(&self, topic: TopicId) -> Result<u64> {
+        let is_listed = self.log()?.roster().topics().contains_key(&topic);
+        self.erase(
+            Erased::Topic(topic),
+            is_listed.then_some(Change::RemoveTopic(topic)),
+        )
+        .await?;
+        self.follow_roster().await?;
+        self.list_version()
+    }
+
+    /// A refusal that this node can foresee comes before the removal.
+    async fn erase(&self, erased: Erased, removal: Option<Change>) -> Result<()> {
+        let log = self.log()?;
+        let roster = log.roster();
+        if roster.erasures().contains_key(&erased) {
+            return Ok(());
+        }
+        if let Some(admin) = roster.member_of(self.node.id()) {
+            roster
+                .may_erase(admin, erased)
+                .map_err(|refusal| refused(roster_refusal(&refusal)))?;
+        }
+        if let Some(removal) = removal {
+            self.change(removal).await?;
+        }
+        self.change(Change::Erase(erased)).await.map(drop)
+    }
+
     /// Takes this member out of the space, with all its devices. They keep what they have until [`Space::leave`].
     /// The server first gets up to ten seconds to confirm what is pending here.
     ///
@@ -73,6 +128,22 @@ impl Space {
     pub async fn keep_devices(&self, others: &[NodeId]) -> Result<()> {
         let kept = others.iter().copied().chain([self.node.id()]).collect();
         self.change(Change::KeepDevices(kept)).await.map(drop)
+    }
+
+    /// Removes one of this member's other devices, and closes the member's device links. After a theft, use
+    /// [`Space::keep_devices`].
+    ///
+    /// # Errors
+    /// If it is this node or not this member's, or the server is out of reach.
+    pub async fn remove_device(&self, device: NodeId) -> Result<()> {
+        if device == self.node.id() {
+            return Err(Error::invalid(
+                "a device cannot remove itself; do it on another of your devices, or end the membership",
+            ));
+        }
+        self.command(RosterCommand::RemoveDevice(device))
+            .await
+            .map(drop)
     }
 
     /// Decides about one of [`Roster::set_aside`](crate::Roster::set_aside). Only an admin who reads the topic can. With
@@ -181,6 +252,10 @@ impl Space {
 
     pub(in crate::space) async fn remove_closed_topic(&self, topic: TopicId) -> Result<u64> {
         self.change(Change::RemoveTopic(topic)).await?;
+        self.list_version()
+    }
+
+    fn list_version(&self) -> Result<u64> {
         Ok(self.manifest()?.ok_or(Error::NoSpace(self.id()))?.version())
     }
 

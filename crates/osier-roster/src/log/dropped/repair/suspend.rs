@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use osier_core::{NodeId, TopicId, WriteAccess};
+use osier_core::{NodeId, TopicId};
 
 use super::Repair;
 use crate::{
@@ -11,7 +11,7 @@ use crate::{
     grant::Grant,
     log::LostCut,
     record::{Body, Record},
-    roster::{LinkKind, Roster},
+    roster::LinkKind,
     sequencer::cuts_of,
 };
 
@@ -78,17 +78,13 @@ impl Repair<'_> {
         device: NodeId,
         is_suspect: bool,
     ) -> Option<Revision> {
-        let cut_in = |roster: &Roster| match roster.write_access(topic, device) {
-            WriteAccess::UpTo(cut) => Some(cut),
-            WriteAccess::All => None,
-        };
-        let dropped = cut_in(&self.dropped.chain.roster);
+        let dropped = self.dropped.chain.roster.cut(topic, device);
         let lost = LostCut {
             topic,
             device,
             is_suspect: is_suspect && dropped.is_some(),
             dropped: dropped.unwrap_or_default(),
-            present: cut_in(&self.chain.roster),
+            present: self.chain.roster.cut(topic, device),
         };
         // One branch may end a device's writing first, and remove it later.
         let is_suspect = lost.is_suspect;
@@ -104,14 +100,17 @@ impl Repair<'_> {
         let mut doubts = Vec::new();
         for record in &self.chain.records[self.shared..] {
             if let Body::Change { request, .. } = record.body()
-                && let Change::Retract { topic, message } = *request.change()
                 && self.acts_by(request.signer(), grants)
                 && !self.dropped.chain.requests.contains_key(&request.hash())
             {
-                doubts.push(Amendment::Propose {
-                    dropped: record.hash(),
-                    proposal: Proposal::Disputed { topic, message },
-                });
+                match *request.change() {
+                    Change::Retract { topic, message } => doubts.push(Amendment::Propose {
+                        dropped: record.hash(),
+                        proposal: Proposal::Disputed { topic, message },
+                    }),
+                    Change::Erase(_) => doubts.push(Amendment::Reinstate(record.hash())),
+                    _ => {}
+                }
             }
         }
         doubts
