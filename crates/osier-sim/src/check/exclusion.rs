@@ -190,7 +190,8 @@ impl World {
         let topic = self.topic(core.topic);
         let set_aside = |node: NodeIndex| read_quarantine(&*self.view(node, core.topic));
         for (hash, (of, author)) in &self.checks.exclusion.confirmed {
-            if *of != topic || self.checks.has(sequencer, topic, hash) {
+            let is_owed = *of == topic && !self.checks.is_discarded(hash);
+            if !is_owed || self.checks.has(sequencer, topic, hash) {
                 continue;
             }
             let device = self.node_id(*author);
