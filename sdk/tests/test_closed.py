@@ -50,6 +50,31 @@ def test_people_join_and_are_removed_with_all_their_devices(start: Start) -> Non
     assert code_of(lambda: laptop.join_space(link)) == "link_closed"
 
 
+def test_each_action_has_its_inverse_and_a_link_says_what_it_does(start: Start) -> None:
+    host, node, laptop, phone = map(start, ["host", "node", "laptop", "phone"])
+    server = host.server_token(spaces=2, bytes_max=1_000_000)
+    club = node.create_space("club", closed=True, server=server)
+    view = club.create_topic("general").timeline(newest=50)
+    link = club.invite()
+    assert laptop.preview_link(link)["kind"] == "invite"
+
+    joined = laptop.join_space(link)
+    phone.join_space(joined.device_link())
+    assert [len(it["devices"]) for it in joined.remove_device(phone.id)["members"]] == [1, 1]
+    joined.topic("general").publish("spam")
+    until_shown(view, ["spam"])
+    club.remove(joined.me, retract=True)
+    until_shown(view, [])
+    club.remove_topic("general", delete_history=True)
+
+    [token] = host.server_tokens()
+    assert (token["spaces"], token["bytes_max"]) == ([club.id], 1_000_000)
+    assert host.limit_server_token(token["id"], None)["bytes_max"] is None
+    host.withdraw_server_token(token["id"])
+    with pytest.raises(OsierError, match="withdrawn"):
+        node.create_space("second", closed=True, server=server)
+
+
 def test_admins_manage_topics_and_members_their_devices(start: Start) -> None:
     node, laptop, phone = map(start, ["node", "laptop", "phone"])
     assert code_of(lambda: node.create_space("open").me) == "not_found"

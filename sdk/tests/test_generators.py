@@ -71,7 +71,7 @@ def test_the_packages_types_are_current(document: Any) -> None:
     schemas = document["components"]["schemas"]
     # `oneOf` says the same, as a plain union.
     del schemas["Message"]["allOf"]
-    names = ["Topic", "Message", "Roster", "Leftover"]
+    names = ["Topic", "Message", "Roster", "Leftover", "LinkPreview", "IssuedToken"]
     for name in names:
         names += set(re.findall(r"schemas/(\w+)", json.dumps(schemas[name]))) - set(names)
     document["components"]["schemas"] = {name: schemas[name] for name in sorted(names)}

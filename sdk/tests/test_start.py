@@ -117,3 +117,13 @@ def test_closing_a_connection_ends_its_streams_but_not_the_node(node: Node, tmp_
     assert "disconnected" not in [message["type"] for message in stream]
     closer.join()
     assert Osier.connect(node.data_dir).id == osier.id
+
+
+@pytest.mark.skipif(not Path("/proc/net/tcp").exists(), reason="only Linux lists its sockets there")
+def test_calls_leave_no_ports_in_time_wait(start: Start) -> None:
+    node = start("node")
+    port = int(json.loads((node.data_dir / "run.json").read_text())["api"].rpartition(":")[2])
+    for _ in range(100):
+        node.topics()
+    sockets = [line.split() for line in Path("/proc/net/tcp").read_text().splitlines()]
+    assert sum(it[2].endswith(f":{port:04X}") and it[3] == "06" for it in sockets) < 10

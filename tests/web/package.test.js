@@ -152,6 +152,19 @@ test("the package", LONG, async (t) => {
     });
   }
 
+  await t.test("finds the program from a CommonJS bundle for Node.js", async () => {
+    const bin = join(root, `node_modules/osier-client-${process.platform}-${process.arch}/bin`);
+    mkdirSync(bin, { recursive: true });
+    writeFileSync(join(bin, "osier"), `#!/bin/sh\nexec '${binary}' "$@"\n`, { mode: 0o755 });
+    const start = 'Osier.start({ dataDir: "data", listenP2p: "127.0.0.1:0" })';
+    const contents = `import { Osier } from "osier-client"; ${start}.then((node) => node.close());`;
+    const outfile = join(root, "bot.cjs");
+    const options = { bundle: true, platform: "node", format: "cjs", logLevel: "error" };
+    await esbuild.build({ stdin: { contents, resolveDir: root }, outfile, ...options });
+    const { stderr } = await run(process.execPath, [outfile], { cwd: root, env: {} });
+    assert.equal(stderr, "");
+  });
+
   await t.test("works as a plain module script", async (t) => {
     const importMap = `<script type="importmap">${IMPORT_MAP}</script>`;
     writeFileSync(join(root, "index.html"), PAGE.replace("<body>", `${importMap}<body>`));

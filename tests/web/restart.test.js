@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { Archive } from "./support/archive.js";
 import { chromiumOnly, expectViolations, visitor } from "./support/browser.js";
 import { MODULE, WebServer, WORKER } from "./support/server.js";
-import { blankTab, joinedTab, publish, site, untilProven } from "./support/site.js";
+import { blankTab, joinedTab, publish, site, site, untilProven } from "./support/site.js";
 import { LIMIT, until } from "./support/wait.js";
 
 /** @type {Record<string, (web: WebServer) => void>} */
@@ -17,7 +17,7 @@ const MISHAPS = {
     web.remove(MODULE);
   },
   "a deployment has put another version in their place": (web) => {
-    web.replace("/osier/dist/browser/build.js", 'export const BUILD = "another";');
+    web.replace("/osier/dist/browser/build.js", 'export const BUILD = "another", RELEASE = "0.4.0";');
     web.replace(
       "/osier/wasm/osier_web.js",
       "export default () => Promise.reject(new Error('wrong bindings')); export class WebNode {}",
@@ -90,4 +90,17 @@ test("a restart that the security policy prevents names its causes", LIMIT, asyn
   await until("the node is back with the file", () => {
     return tab.evaluate(async () => (await app.outcome(app.node.spaces())).code === "ok");
   });
+});
+
+test("a join that the security policy prevents names the policy", LIMIT, async (t) => {
+  const archive = await Archive.of(t);
+  const browser = await visitor(t);
+  expectViolations(browser);
+  const web = await WebServer.of(t);
+  const policy = { "content-security-policy": "connect-src 'self'" };
+  web.replace(WORKER, site.files.get(WORKER).plain, policy);
+  const tab = await blankTab(browser, web.origin);
+  await tab.evaluate(() => app.open());
+  const { message } = await tab.evaluate((ticket) => app.outcome(app.join(ticket)), archive.ticket);
+  assert.match(message, /Content-Security-Policy forbids connecting to \S+127\.0\.0\.1/);
 });

@@ -92,6 +92,28 @@ async function writeThrough(tab, archive, disturb) {
   return outcomes;
 }
 
+test("a newer tab takes the node over, and the older ones go on", LIMIT, async (t) => {
+  const archive = await Archive.of(t);
+  const web = await WebServer.of(t);
+  const browser = await visitor(t);
+  const build = "/osier/dist/browser/build.js";
+  web.replace(build, `${site.files.get(build).plain}`.replace(/RELEASE = .*/, 'RELEASE = "0.3.0";'));
+  const older = [];
+  for (const _ of [1, 2]) older.push(await joinedTab(browser, archive.ticket, web.origin));
+  web.rules.delete(build);
+
+  const newer = await joinedTab(browser, archive.ticket, web.origin);
+  assert((await older[0].evaluate(() => app.states)).includes("crashed"));
+  for (const [index, tab] of older.entries()) {
+    assert.equal((await publish(tab, `from ${index}`)).code, "ok");
+    await untilShown(newer, `from ${index}`);
+    await tab.close();
+  }
+  assert.equal((await publish(newer, "last")).code, "ok");
+  const states = await newer.evaluate(() => app.states);
+  assert.equal(states.filter((state) => state === "running").length, 1, "it has led all the time");
+});
+
 test("tabs share one node, and another name is another node", LIMIT, async (t) => {
   const { web, browser, leader, other } = await twoTabs(t);
   const id = await leader.evaluate(() => app.node.id);

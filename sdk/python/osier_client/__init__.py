@@ -31,7 +31,9 @@ from ._core.values import ValuesSnapshot, ValueStatus
 from ._core.window import Snapshot, TimelineStatus
 from .schema import (
     Entry,
+    IssuedToken,
     Leftover,
+    LinkPreview,
     Message,
     Roster,
     RosterInvite,
@@ -46,7 +48,9 @@ __all__ = [
     "Disconnected",
     "Entry",
     "EphemeralEvent",
+    "IssuedToken",
     "Leftover",
+    "LinkPreview",
     "Message",
     "Osier",
     "OsierError",

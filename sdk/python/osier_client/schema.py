@@ -90,6 +90,16 @@ class Reasons6(TypedDict):
     kind: Literal["local_disk"]
 
 
+class IssuedToken(TypedDict):
+    bytes: int
+    bytes_max: int | None
+    id: Hex
+    spaces: list[Hex]
+    spaces_max: int | None
+    until: int | None
+    withdrawn: bool
+
+
 class Item1(TypedDict):
     text: str
 
@@ -254,6 +264,9 @@ class SetAside(TypedDict):
     erases: list[Hex]
     member: Hex
     topic: Hex
+
+
+SpaceLinkKind: TypeAlias = Literal["invite", "device", "recovery"]
 
 
 class SyncEndedEvent(TypedDict):
@@ -520,6 +533,14 @@ class LaggedMessage(LaggedEvent):
     text: str
     tone: Tone
     topic: Hex
+
+
+class LinkPreview(TypedDict):
+    joined: bool
+    kind: SpaceLinkKind | None
+    name: str
+    space: Hex
+    text: str
 
 
 class ProgressMessage(ProgressEvent):

@@ -31,10 +31,12 @@ export function embedWorker(dir: string): void {
   collect(dir, WORKER, modules);
   const hash = createHash("sha256").update([...modules.values()].join("\n"));
   const build = JSON.stringify(hash.digest("hex").slice(0, 16));
-  modules.set(BUILD, `exports.BUILD = ${build};`);
+  const { version } = JSON.parse(readFileSync(join(dir, "package.json"), "utf8"));
+  const constants = `export const BUILD = ${build};\nexport const RELEASE = "${version}";\n`;
+  modules.set(BUILD, toCommonJs(constants));
   const table = [...modules].map(([path, code]) => `"${path}"(exports) {\n${code}\n}`);
   const script = `const modules = {${table.join(",\n")}};\n${LOADER}\nrequire("${WORKER}");`;
-  writeFileSync(join(dir, BUILD), `export const BUILD = ${build};\n`);
+  writeFileSync(join(dir, BUILD), constants);
   writeFileSync(join(dir, COPY), `export const SCRIPT = ${JSON.stringify(script)};\n`);
 }
 

@@ -5,8 +5,10 @@ import type { components } from "./schema.js";
 type Schemas = components["schemas"];
 
 export type Entry = Schemas["Entry"];
+export type IssuedToken = Schemas["IssuedToken"];
 export type Item = Schemas["Item"];
 export type Leftover = Schemas["Leftover"];
+export type LinkPreview = Schemas["LinkPreview"];
 export type Message = Schemas["Message"];
 export type Role = Schemas["Role"];
 export type Roster = Schemas["Roster"];

@@ -1,4 +1,13 @@
-import type { JoinRole, Leftover, Message, Space, Status, Topic } from "./api.js";
+import type {
+  IssuedToken,
+  JoinRole,
+  Leftover,
+  LinkPreview,
+  Message,
+  Space,
+  Status,
+  Topic,
+} from "./api.js";
 import type { Content } from "./content.js";
 import { type Disconnected, type FollowOptions, followTopic } from "./follow.js";
 import { Handle } from "./handle.js";
@@ -8,6 +17,7 @@ import { awaitList, SpaceHandle } from "./space.js";
 import { wellFormed } from "./text.js";
 import { type CreateTopicOptions, type PublishOptions, publish, TopicHandle } from "./topic.js";
 import { escapeValue, spacePath, type Transport, topicPath } from "./transport.js";
+import { send } from "./write.js";
 
 export interface CreateSpaceOptions {
   /** Only invited members get its topics. Its archives can read them all. */
@@ -96,6 +106,12 @@ export class Client extends Handle {
     return SpaceHandle.open(this.#transport, this.#writes, listed);
   }
 
+  /** Says what a link of a closed space would do, without using it and without the network. */
+  previewLink(link: string): Promise<LinkPreview> {
+    // Unlike other requests of its method it changes nothing, so a lost reply leaves no doubt.
+    return send(this.#transport, { ...post("/v1/link-preview", { link }), isRepeatable: true });
+  }
+
   /** A space that the node already has, with the list that it has. It waits for no other node. */
   async space(name: string): Promise<SpaceHandle> {
     const space = await this.#transport.request<Space>("GET", spacePath(name));
@@ -119,10 +135,32 @@ export class Client extends Handle {
     await this.#writes.change(NODE_LANE, { method: "DELETE", path });
   }
 
-  /** A secret with which somebody can put closed spaces on this node. It cannot be withdrawn. */
-  async serverToken({ spaces, expiresIn }: ServerTokenOptions = {}): Promise<string> {
-    const change = post("/v1/server-tokens", { spaces, expires_in: expiresIn });
+  /** A secret with which somebody can put closed spaces on this node. */
+  async serverToken({ spaces, expiresIn, bytesMax }: ServerTokenOptions = {}): Promise<string> {
+    const change = post("/v1/server-tokens", {
+      spaces,
+      expires_in: expiresIn,
+      bytes_max: bytesMax,
+    });
     return (await this.#writes.change<{ token: string }>(NODE_LANE, change)).token;
+  }
+
+  /** The tokens that this node has issued, each with its `id`, its spaces and their size. */
+  async serverTokens(): Promise<IssuedToken[]> {
+    type Listed = { tokens: IssuedToken[] };
+    return (await this.#transport.request<Listed>("GET", "/v1/server-tokens")).tokens;
+  }
+
+  /** Limits the bytes that a token's spaces take together. Null lifts the limit. */
+  async limitServerToken(id: string, bytesMax: number | null): Promise<IssuedToken> {
+    const path = `/v1/server-tokens/${escapeValue(id)}`;
+    return this.#writes.change(NODE_LANE, { method: "PUT", path, body: { bytes_max: bytesMax } });
+  }
+
+  /** Takes no further space with a token. Those that it has brought stay. */
+  async withdrawServerToken(id: string): Promise<IssuedToken> {
+    const path = `/v1/server-tokens/${escapeValue(id)}`;
+    return this.#writes.change(NODE_LANE, { method: "DELETE", path, isRepeatable: true });
   }
 
   /**

@@ -3,9 +3,11 @@
 export type {
   Entry,
   GrantRole,
+  IssuedToken,
   Item,
   JoinRole,
   Leftover,
+  LinkPreview,
   Message,
   Reaction,
   Removal,
@@ -43,7 +45,7 @@ export type {
   ServerTokenOptions,
   SettleOptions,
 } from "./roster.js";
-export type { CreateSpaceTopicOptions, SpaceHandle } from "./space.js";
+export type { CreateSpaceTopicOptions, RemoveTopicOptions, SpaceHandle } from "./space.js";
 export type { Timeline, TimelineOptions, TimelineView } from "./timeline.js";
 export type {
   CreateTopicOptions,

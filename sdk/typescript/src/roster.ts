@@ -19,11 +19,15 @@ export interface ServerTokenOptions {
   spaces?: number;
   /** As for an invite. */
   expiresIn?: string;
+  /** The bytes that the entries of its spaces may take together. By default there is no limit. */
+  bytesMax?: number;
 }
 
 export interface RemoveOptions {
   /** Leaves open the invites that others have made. The removed person may know one of them. */
   keepInvites?: boolean;
+  /** Also deletes all that the member has written, on every node. It may be gone already. */
+  retract?: boolean;
 }
 
 export interface RecoveryOptions {

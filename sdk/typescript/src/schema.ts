@@ -519,6 +519,30 @@ export interface components {
             tone: components["schemas"]["Tone"];
             topic: components["schemas"]["Hex"];
         };
+        /** @description A server token, as its server knows it. */
+        IssuedToken: {
+            /**
+             * Format: int64
+             * @description What their entries take on this node.
+             */
+            bytes: number;
+            /** Format: int64 */
+            bytes_max: number | null;
+            id: components["schemas"]["Hex"];
+            /** @description The spaces that this node has taken with it. */
+            spaces: components["schemas"]["Hex"][];
+            /**
+             * Format: int32
+             * @description How many spaces it is for. Null for a token of release 0.3.0.
+             */
+            spaces_max: number | null;
+            /**
+             * Format: int64
+             * @description After this time in milliseconds, it brings no further space.
+             */
+            until: number | null;
+            withdrawn: boolean;
+        };
         /** @description A piece of an entry's body. */
         Item: {
             /** @description UTF-8. */
@@ -567,6 +591,18 @@ export interface components {
             roster_of: components["schemas"]["Hex"] | null;
             /** @description To join again, if it has kept all of a topic outside a closed space. */
             ticket: string | null;
+        };
+        /** @description What a link would do. A join fails if it would do anything else. */
+        LinkPreview: {
+            /** @description Whether this node is a device in that space already. A join then leaves the link unused. */
+            joined: boolean;
+            kind: components["schemas"]["SpaceLinkKind"] | null;
+            /** @description The name of its space, which the link's maker has chosen. */
+            name: string;
+            /** @description The id of its space. */
+            space: components["schemas"]["Hex"];
+            /** @description What it would do, for a person. */
+            text: string;
         };
         /** @description A change of the roster that was lost with a server. */
         LostChange: {
@@ -886,6 +922,8 @@ export interface components {
             member: components["schemas"]["Hex"];
             topic: components["schemas"]["Hex"];
         };
+        /** @enum {string} */
+        SpaceLinkKind: "invite" | "device" | "recovery";
         /** @description A topic at one moment. */
         State: {
             /** Format: int64 */

@@ -49,6 +49,11 @@ export interface CreateSpaceTopicOptions extends CreateTopicOptions {
   readers?: readonly string[];
 }
 
+export interface RemoveTopicOptions {
+  /** As the owner of a closed space: every node deletes the topic, which may be removed already. */
+  deleteHistory?: boolean;
+}
+
 /**
  * A space that the node has joined: a list of topics with common grants, or with a roster if it is
  * closed. A change of the roster needs the space's server, and resolves with the new roster.
@@ -121,9 +126,10 @@ export class SpaceHandle extends Handle {
     return new TopicHandle(this.#transport, this.#writes, topic);
   }
 
-  /** As the owner or an admin, takes a topic off the list. Nodes keep what they have of it. */
-  async removeTopic(topic: string): Promise<void> {
-    const path = `${this.#path}/topics/${escapeValue(topic)}`;
+  /** As the owner or an admin, takes a topic off the list. By default, nodes keep what they have. */
+  async removeTopic(topic: string, { deleteHistory }: RemoveTopicOptions = {}): Promise<void> {
+    const query = deleteHistory ? "?delete_history=true" : "";
+    const path = `${this.#path}/topics/${escapeValue(topic)}${query}`;
     await this.#writes.change(this.id, { method: "DELETE", path });
     // The topic is removed, so the call must not fail if the node is lost now. The list then lags.
     await this.status().catch(() => {});
@@ -231,6 +237,11 @@ export class SpaceHandle extends Handle {
     return this.#link({ kind: "device" });
   }
 
+  /** Removes one of this member's other devices. */
+  removeDevice(device: string): Promise<Roster> {
+    return this.#change({ action: "remove_device", node: device });
+  }
+
   /** Removes this member's devices, except this node and those listed. */
   keepDevices(devices: readonly string[]): Promise<Roster> {
     return this.#change({ action: "keep_devices", devices });
@@ -267,8 +278,10 @@ export class SpaceHandle extends Handle {
   }
 
   /** As an admin, removes a member with all its devices, and closes all invites. */
-  remove(member: string, { keepInvites }: RemoveOptions = {}): Promise<Roster> {
-    return this.#change({ action: "remove_member", member, keep_invites: keepInvites });
+  remove(member: string, { keepInvites, retract }: RemoveOptions = {}): Promise<Roster> {
+    // Left out unless it is set, because a node of an earlier release refuses a field that it lacks.
+    const options = { keep_invites: keepInvites, retract: retract || undefined };
+    return this.#change({ action: "remove_member", member, ...options });
   }
 
   /** Ends this membership, on all its devices. Unlike `leave`, it deletes no history. */

@@ -57,6 +57,36 @@ test("people join a closed space, and are removed with all their devices", LIMIT
   await assert.rejects(laptop.joinSpace(link), { code: "link_closed" });
 });
 
+test("each action has its inverse, and a link says what it does", LIMIT, async (t) => {
+  const [host, node, laptop, phone] = await Promise.all([start(t), start(t), start(t), start(t)]);
+  const server = await host.serverToken({ spaces: 2, bytesMax: 1_000_000 });
+  const club = await node.createSpace("club", { closed: true, server });
+  const general = await club.createTopic("general");
+  const link = await club.invite();
+  const { kind, name } = await laptop.previewLink(link);
+  assert.deepEqual([kind, name], ["invite", "club"]);
+
+  const joined = await laptop.joinSpace(link);
+  await phone.joinSpace(await joined.deviceLink());
+  const { members } = await joined.removeDevice(phone.id);
+  assert.deepEqual(members.find(({ id }) => id === joined.me)?.devices, [laptop.id]);
+  await joined.topic("general").publish("spam");
+  await untilShown(general, ["spam"]);
+  await club.remove(joined.me, { retract: true });
+  await untilShown(general, []);
+  await club.removeTopic("general", { deleteHistory: true });
+  await until("it is deleted", async () =>
+    (await node.topics()).every((it) => it.id !== general.id),
+  );
+
+  const [token] = await host.serverTokens();
+  assert(token);
+  assert.deepEqual([token.spaces, token.bytes_max], [[club.id], 1_000_000]);
+  assert.equal((await host.limitServerToken(token.id, null)).bytes_max, null);
+  await host.withdrawServerToken(token.id);
+  await assert.rejects(node.createSpace("second", { closed: true, server }), /withdrawn/);
+});
+
 test("admins manage invites and topics, and members their devices", LIMIT, async (t) => {
   const [node, laptop, phone] = await Promise.all([start(t), start(t), start(t)]);
   const open = await node.createSpace("open");

@@ -11,7 +11,7 @@ from .._core.endpoint import Endpoint, resolve_data_dir
 from .._core.events import Disconnected, Space
 from .._core.process import NodeProcess
 from .._core.streams import TopicStream
-from ..schema import Leftover, Message, Status, Topic, Writing
+from ..schema import IssuedToken, Leftover, LinkPreview, Message, Status, Topic, Writing
 from .space import SpaceHandle
 from .topic import TopicHandle
 from .transport import Transport
@@ -132,6 +132,10 @@ class Osier:
         label = self._transport.run(joining)
         return self._space_handle(label)
 
+    def preview_link(self, link: str) -> LinkPreview:
+        """Says what a link of a closed space would do, without using it and without the network."""
+        return self._transport.run(roster_calls.preview_link(link))
+
     def space(self, space: str) -> SpaceHandle:
         label = self._transport.run(calls.find("spaces", space))
         return self._space_handle(label)
@@ -148,13 +152,36 @@ class Osier:
         """Deletes one of `leftovers` for good, by its whole id."""
         self._transport.writer.write(calls.discard_leftover(id))
 
-    def server_token(self, *, spaces: int | None = None, expires_in: str | None = None) -> str:
-        """A secret with which somebody can put closed spaces on this node. It cannot be withdrawn.
+    def server_token(
+        self,
+        *,
+        spaces: int | None = None,
+        expires_in: str | None = None,
+        bytes_max: int | None = None,
+    ) -> str:
+        """A secret with which somebody can put closed spaces on this node.
 
-        By default it is for one space and does not expire. `expires_in` is like "30m" or "7d".
+        By default it is for one space of any size, and does not expire. `expires_in` is like "7d".
         """
-        reply = self._transport.writer.write(roster_calls.server_token(spaces, expires_in))
+        change = roster_calls.server_token(spaces, expires_in, bytes_max)
+        reply = self._transport.writer.write(change)
         return str(reply["token"])
+
+    def server_tokens(self) -> list[IssuedToken]:
+        """The tokens that this node has issued, each with its `id`, its spaces and their size."""
+        return self._transport.run(roster_calls.server_tokens())
+
+    def limit_server_token(self, id: str, bytes_max: int | None) -> IssuedToken:
+        """Limits the bytes that a token's spaces take together. None lifts the limit."""
+        change = roster_calls.limit_server_token(id, bytes_max)
+        token: IssuedToken = self._transport.writer.write(change)
+        return token
+
+    def withdraw_server_token(self, id: str) -> IssuedToken:
+        """Takes no further space with a token. Those that it has brought stay."""
+        change = roster_calls.withdraw_server_token(id)
+        token: IssuedToken = self._transport.writer.write(change)
+        return token
 
     def replace_server(self, recovery_link: str, server: str) -> SpaceHandle:
         """With the owner's recovery link and a token, gives a closed space a new server.

@@ -61,9 +61,12 @@ class SpaceHandle:
         )
         return TopicHandle(self._transport, calls.label(created))
 
-    def remove_topic(self, topic: str) -> None:
-        """As the owner or an admin, takes a topic off the list. Nodes keep what they have of it."""
-        self._transport.writer.write(space_calls.remove_topic(self.id, topic))
+    def remove_topic(self, topic: str, *, delete_history: bool = False) -> None:
+        """As the owner or an admin, takes a topic off the list. Nodes keep what they have of it.
+
+        With `delete_history`, the owner of a closed space has every node delete it, also later.
+        """
+        self._transport.writer.write(space_calls.remove_topic(self.id, topic, delete_history))
 
     def status(self) -> Space:
         """Whether the list and all topics are `complete` right now. If not, `text` says why."""
@@ -139,6 +142,10 @@ class SpaceHandle:
         """A secret link that adds one device to this member, within ten minutes."""
         return self._link("device")
 
+    def remove_device(self, device: str) -> Roster:
+        """Removes one of this member's other devices."""
+        return self._change("remove_device", node=device)
+
     def keep_devices(self, devices: Iterable[str]) -> Roster:
         """Removes this member's devices, except this node and those listed."""
         return self._change("keep_devices", devices=roster_calls.ids("devices", devices))
@@ -166,12 +173,16 @@ class SpaceHandle:
         """As the owner, appoints an admin, or undoes that."""
         return self._change("set_role", member=member, role=role)
 
-    def remove(self, member: str, *, keep_invites: bool = False) -> Roster:
+    def remove(self, member: str, *, keep_invites: bool = False, retract: bool = False) -> Roster:
         """As an admin, removes a member with all its devices, and closes all invites.
 
         `keep_invites` spares those that others have made. The removed person may know one of them.
+        `retract` deletes all that the member has written, on every node. It may be gone already.
         """
-        return self._change("remove_member", member=member, keep_invites=keep_invites)
+        # Left out unless set, because a node of an earlier release refuses a field that it lacks.
+        return self._change(
+            "remove_member", member=member, keep_invites=keep_invites, retract=retract or None
+        )
 
     def quit(self) -> Roster:
         """Ends this membership, on all its devices. Unlike `leave`, it deletes no history."""

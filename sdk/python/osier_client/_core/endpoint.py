@@ -4,6 +4,7 @@ import json
 import os
 import re
 import socket
+import struct
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -21,8 +22,17 @@ CLIENT_OPTIONS: dict[str, Any] = {
     "timeout": 60,
     # No proxy may see the token.
     "trust_env": False,
+}
+
+# On, for 0 seconds. Windows has shorter fields.
+_NO_LINGER = struct.pack("HH" if os.name == "nt" else "ii", 1, 0)
+
+TRANSPORT_OPTIONS: dict[str, Any] = {
+    "trust_env": False,
     # Without idle connections there is nothing to close.
     "limits": httpx.Limits(max_keepalive_connections=0),
+    # Each call would otherwise keep a port in TIME_WAIT, and a busy program would run out of them.
+    "socket_options": [(socket.SOL_SOCKET, socket.SO_LINGER, _NO_LINGER)],
 }
 
 # An idle stream carries a keep-alive every 15 s. A node that misses one proves nothing any more.

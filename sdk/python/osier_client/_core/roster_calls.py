@@ -7,13 +7,13 @@ undo that. A second invite would also leave an open link that nobody holds.
 from collections.abc import Iterable
 from typing import Literal, TypeAlias
 
-from ..schema import Roster
+from ..schema import IssuedToken, LinkPreview, Roster
 from .calls import Label, without_none
 from .error import OsierError
 from .queue import NODE_LANE, Write
 from .steps import Request, Steps, path
 from .text import without_line_end
-from .write import Change
+from .write import Change, send
 
 AssignedRole: TypeAlias = Literal["admin", "member"]
 
@@ -76,8 +76,31 @@ def forget_recovery_link(space: str) -> Write:
     return Write(space, Change(request, is_repeatable=True))
 
 
-def server_token(spaces: int | None, expires_in: str | None) -> Write:
-    return _post(NODE_LANE, path("server-tokens"), spaces=spaces, expires_in=expires_in)
+def preview_link(link: str) -> Steps[LinkPreview]:
+    request = Request("POST", path("link-preview"), {"link": link})
+    # Unlike other requests of its method it changes nothing, so a lost reply leaves no doubt.
+    preview: LinkPreview = yield from send(Change(request, is_repeatable=True))
+    return preview
+
+
+def server_token(spaces: int | None, expires_in: str | None, bytes_max: int | None) -> Write:
+    route = path("server-tokens")
+    return _post(NODE_LANE, route, spaces=spaces, expires_in=expires_in, bytes_max=bytes_max)
+
+
+def server_tokens() -> Steps[list[IssuedToken]]:
+    response = yield Request("GET", path("server-tokens"))
+    return list(response["tokens"])
+
+
+def limit_server_token(id: str, bytes_max: int | None) -> Write:
+    request = Request("PUT", path("server-tokens", id), {"bytes_max": bytes_max})
+    return Write(NODE_LANE, Change(request))
+
+
+def withdraw_server_token(id: str) -> Write:
+    request = Request("DELETE", path("server-tokens", id))
+    return Write(NODE_LANE, Change(request, is_repeatable=True))
 
 
 def replace_server(recovery_link: str, server: str) -> Write:

@@ -113,8 +113,9 @@ def create_topic(
     return Write(space, Change(Request("POST", path("spaces", space, "topics"), body)))
 
 
-def remove_topic(space: str, topic: str) -> Write:
-    return Write(space, Change(Request("DELETE", path("spaces", space, "topics", topic))))
+def remove_topic(space: str, topic: str, delete_history: bool) -> Write:
+    route = path("spaces", space, "topics", topic, delete_history=delete_history)
+    return Write(space, Change(Request("DELETE", route)))
 
 
 def share_grants(space: str) -> Write:

@@ -10,7 +10,7 @@ from .._core.endpoint import Endpoint, resolve_data_dir
 from .._core.events import Disconnected, Space
 from .._core.process import NodeProcess
 from .._core.streams import TopicStream
-from ..schema import Leftover, Message, Status, Topic, Writing
+from ..schema import IssuedToken, Leftover, LinkPreview, Message, Status, Topic, Writing
 from ._space import SpaceHandle
 from ._topic import TopicHandle
 from ._transport import Transport
@@ -119,6 +119,10 @@ class Osier:
         label = await self._transport.run(joining)
         return await self._space_handle(label)
 
+    async def preview_link(self, link: str) -> LinkPreview:
+        """Says what a link of a closed space would do, without using it and without the network."""
+        return await self._transport.run(roster_calls.preview_link(link))
+
     async def space(self, space: str) -> SpaceHandle:
         label = await self._transport.run(calls.find("spaces", space))
         return await self._space_handle(label)
@@ -136,14 +140,35 @@ class Osier:
         await self._transport.writer.write(calls.discard_leftover(id))
 
     async def server_token(
-        self, *, spaces: int | None = None, expires_in: str | None = None
+        self,
+        *,
+        spaces: int | None = None,
+        expires_in: str | None = None,
+        bytes_max: int | None = None,
     ) -> str:
-        """A secret with which somebody can put closed spaces on this node. It cannot be withdrawn.
+        """A secret with which somebody can put closed spaces on this node.
 
-        By default it is for one space and does not expire. `expires_in` is like "30m" or "7d".
+        By default it is for one space of any size, and does not expire. `expires_in` is like "7d".
         """
-        reply = await self._transport.writer.write(roster_calls.server_token(spaces, expires_in))
+        change = roster_calls.server_token(spaces, expires_in, bytes_max)
+        reply = await self._transport.writer.write(change)
         return str(reply["token"])
+
+    async def server_tokens(self) -> list[IssuedToken]:
+        """The tokens that this node has issued, each with its `id`, its spaces and their size."""
+        return await self._transport.run(roster_calls.server_tokens())
+
+    async def limit_server_token(self, id: str, bytes_max: int | None) -> IssuedToken:
+        """Limits the bytes that a token's spaces take together. None lifts the limit."""
+        change = roster_calls.limit_server_token(id, bytes_max)
+        token: IssuedToken = await self._transport.writer.write(change)
+        return token
+
+    async def withdraw_server_token(self, id: str) -> IssuedToken:
+        """Takes no further space with a token. Those that it has brought stay."""
+        change = roster_calls.withdraw_server_token(id)
+        token: IssuedToken = await self._transport.writer.write(change)
+        return token
 
     async def replace_server(self, recovery_link: str, server: str) -> SpaceHandle:
         """With the owner's recovery link and a token, gives a closed space a new server.

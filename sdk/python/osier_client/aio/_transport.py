@@ -9,7 +9,14 @@ from typing import Any
 import httpx
 from httpx_sse import EventSource
 
-from .._core.endpoint import CLIENT_OPTIONS, Endpoint, Interrupt, expect_keep_alives, refusal
+from .._core.endpoint import (
+    CLIENT_OPTIONS,
+    TRANSPORT_OPTIONS,
+    Endpoint,
+    Interrupt,
+    expect_keep_alives,
+    refusal,
+)
 from .._core.error import OsierError
 from .._core.steps import Pause, Request, Steps, T
 from .._core.streams import RETRY_S, Stream
@@ -19,7 +26,8 @@ from ._writer import Writer
 class Transport:
     def __init__(self, endpoint: Endpoint) -> None:
         self.endpoint = endpoint
-        self._http = httpx.AsyncClient(**CLIENT_OPTIONS)
+        transport = httpx.AsyncHTTPTransport(**TRANSPORT_OPTIONS)
+        self._http = httpx.AsyncClient(transport=transport, **CLIENT_OPTIONS)
         self.writer = Writer(self.run)
         # The method `close` of each open timeline and replay.
         self.closers: set[Callable[[], Awaitable[None]]] = set()

@@ -2,3 +2,6 @@
 
 /** A hash of the worker's script, with the module's bindings. */
 export const BUILD: string;
+
+/** The version of this package. */
+export const RELEASE: string;

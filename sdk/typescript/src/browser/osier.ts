@@ -1,6 +1,7 @@
-import { Client } from "../client.js";
+import { Client, type JoinSpaceOptions } from "../client.js";
 import { OsierError } from "../error.js";
 import type { OpenOptions } from "../options.js";
+import type { SpaceHandle } from "../space.js";
 import { checkLocation, type Files } from "./assets.js";
 import { type Failure, toError } from "./failure.js";
 import { storeName } from "./protocol.js";
@@ -9,6 +10,9 @@ import { WorkerTransport } from "./transport.js";
 
 /** A name becomes part of a directory's name. */
 const NAME = /^[\w.-]{1,64}$/;
+
+/** A join fails with these codes if it reaches nobody. */
+const UNREACHED = ["no_list", "sequencer_unreachable"];
 
 /** The node that the tabs of an origin share. Apps see the types of `node/osier.ts` instead. */
 export class Osier extends Client {
@@ -47,6 +51,18 @@ export class Osier extends Client {
 
   static async connect(): Promise<Osier> {
     throw onlyInNode("Osier.connect");
+  }
+
+  override async joinSpace(ticket: string, options?: JoinSpaceOptions): Promise<SpaceHandle> {
+    try {
+      return await super.joinSpace(ticket, options);
+    } catch (error) {
+      const { blocked } = this.#tab;
+      if (!blocked || !(error instanceof OsierError && UNREACHED.includes(error.code))) throw error;
+      const what = `cannot join: this site's Content-Security-Policy forbids connecting to ${blocked}`;
+      const hint = "add the relay to connect-src, with https:// and wss://";
+      throw new OsierError(what, hint, error.status, error.code);
+    }
   }
 
   /** If this tab runs the node, this waits until it has stopped. Another tab then takes over. */

@@ -9,10 +9,16 @@
 // side at once.
 
 import type { Method } from "../transport.js";
+import { RELEASE } from "./build.js";
 import type { Failure } from "./failure.js";
 
 /** Tabs that were loaded before and after an app's update meet in the lobby. */
 export const PROTOCOL_VERSION = 1;
+
+/** Workers of 0.3.0 and before do not name their release. */
+export function isOlder(release: string | undefined): boolean {
+  return release === undefined || release.localeCompare(RELEASE, "en", { numeric: true }) < 0;
+}
 
 /** The name of a store's directory, of its lobby and of its leader's lock. */
 export function storeName(name: string): string {
@@ -27,13 +33,27 @@ export type LobbyMessage =
   | { type: "who" }
   | Running
   | Failed
-  /** The worker has been silent for so long that its tab should replace it. */
-  | { type: "stuck"; worker: string };
+  /** The worker's tab should replace it, because it has long been silent or is of an earlier release. */
+  | { type: "stuck"; worker: string }
+  /** The security policy has kept the leader from connecting to this URL. */
+  | { type: "blocked"; url: string };
 
-export type Running = { type: "running"; version: number; worker: string; node: string };
+export type Running = {
+  type: "running";
+  version: number;
+  release?: string;
+  worker: string;
+  node: string;
+};
 
 /** `wasRunning` is false if the node did not even start. */
-export type Failed = { type: "failed"; worker: string; failure: Failure; wasRunning: boolean };
+export type Failed = {
+  type: "failed";
+  release?: string;
+  worker: string;
+  failure: Failure;
+  wasRunning: boolean;
+};
 
 /** From a tab to its own worker. `stop` hands the node over, and `exit` ends the worker at once. */
 export type Order = Start | { type: "stop" } | { type: "exit" };

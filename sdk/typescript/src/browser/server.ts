@@ -1,6 +1,7 @@
 import type { WebNode } from "../../wasm/osier_web.js";
 import { sleep } from "../sleep.js";
 import { Body } from "./body.js";
+import { RELEASE } from "./build.js";
 import { crash, describe, EVICTED, type Failure } from "./failure.js";
 import type { StoreFile } from "./file.js";
 import { onReleased } from "./locks.js";
@@ -54,12 +55,24 @@ export class Server {
     });
     this.#calls = new BroadcastChannel(worker);
     this.#calls.onmessage = ({ data }: MessageEvent<Call>): void => this.#receive(data);
-    const running: LobbyMessage = { type: "running", version: PROTOCOL_VERSION, worker, node: id };
+    const running: LobbyMessage = {
+      type: "running",
+      version: PROTOCOL_VERSION,
+      release: RELEASE,
+      worker,
+      node: id,
+    };
     this.#lobby = new BroadcastChannel(store);
     this.#lobby.onmessage = ({ data }: MessageEvent<LobbyMessage>): void => {
       if (data.type === "who") void this.#announce(running);
     };
     this.#lobby.postMessage(running);
+    // The node itself sees only a connection that has failed.
+    const onViolation = (event: Event): void => {
+      const { blockedURI: url } = event as SecurityPolicyViolationEvent;
+      this.#lobby.postMessage({ type: "blocked", url } satisfies LobbyMessage);
+    };
+    self.addEventListener("securitypolicyviolation", onViolation, { signal });
   }
 
   /** Declines further calls. Only the first reason counts. */

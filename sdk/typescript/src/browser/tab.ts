@@ -1,7 +1,14 @@
 import type { NodeState } from "../options.js";
+import { RELEASE } from "./build.js";
 import { Connection } from "./connection.js";
 import { EVICTED, type Failure, toError } from "./failure.js";
-import { type Failed, type LobbyMessage, PROTOCOL_VERSION, type Running } from "./protocol.js";
+import {
+  type Failed,
+  isOlder,
+  type LobbyMessage,
+  PROTOCOL_VERSION,
+  type Running,
+} from "./protocol.js";
 import { type Setup, Supervisor } from "./supervisor.js";
 
 // Waits are counted in ticks, and not by the clock. A tab that has slept or was busy itself then
@@ -42,6 +49,8 @@ interface Waiter {
 export class Tab {
   /** The node's id. It is empty until the first connection, and never changes after that. */
   node = "";
+  /** The last URL to which the security policy has forbidden the node to connect. */
+  blocked: string | undefined;
   readonly #store: string;
   readonly #supervisor: Supervisor;
   readonly #onState: ((state: NodeState) => void) | undefined;
@@ -67,7 +76,7 @@ export class Tab {
     this.#supervisor = new Supervisor(setup, (failed, wasLeading) => {
       // The others find that out by themselves. A tab that was loaded since is not affected.
       if (failed.failure.code === "evicted") return this.#end(failed.failure);
-      if (wasLeading) this.#post(failed);
+      if (wasLeading) this.#post({ ...failed, release: RELEASE });
       this.#onFailed(failed);
     });
     const options = { signal: this.#listening.signal };
@@ -98,7 +107,9 @@ export class Tab {
     this.#lobby = new BroadcastChannel(this.#store);
     this.#lobby.onmessage = ({ data }: MessageEvent<LobbyMessage>): void => {
       if (data.type === "running") this.#onRunning(data);
-      if (data.type === "failed") this.#onFailed(data);
+      // An earlier release fails on a store that this one can open.
+      if (data.type === "failed" && !isOlder(data.release)) this.#onFailed(data);
+      if (data.type === "blocked") this.blocked = data.url;
       if (data.type === "stuck") this.#supervisor.replaceStuck(data.worker);
     };
     this.#ticker = setInterval(() => this.#tick(), TICK_MS);
@@ -128,10 +139,14 @@ export class Tab {
     this.#setFailure(failure);
   }
 
-  #onRunning({ version, worker, node }: Running): void {
+  #onRunning({ version, release, worker, node }: Running): void {
     if (this.#connection?.worker === worker) return;
     if (version !== PROTOCOL_VERSION) {
       this.#onFailed({ type: "failed", worker, failure: OTHER_VERSION, wasRunning: false });
+      return;
+    }
+    if (isOlder(release)) {
+      this.#takeOver(worker);
       return;
     }
     if (this.node && this.node !== node) {
@@ -151,6 +166,13 @@ export class Tab {
     for (const waiter of this.#waiters) waiter.resolve(connection);
     this.#waiters.clear();
     this.#show({ running: true, error: null, text: "The node is running." });
+  }
+
+  /** A node serves the tabs of earlier releases, but lacks calls of later ones. So the latest must lead. */
+  #takeOver(worker: string): void {
+    if (!this.#connection) this.#failure = OTHER_VERSION;
+    // The lock goes to the workers in the order of their queue, and a replaced one joins its end.
+    if (this.#supervisor.step === "standby") this.#post({ type: "stuck", worker });
   }
 
   #onFailed({ worker, failure, wasRunning }: Failed): void {

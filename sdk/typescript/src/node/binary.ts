@@ -13,7 +13,10 @@ export function findBinary(given: string | undefined): string {
   const chosen = given || process.env.OSIER_BIN;
   if (chosen) return chosen;
   try {
-    return createRequire(import.meta.url).resolve(`${PLATFORM_PACKAGE}/bin/${PROGRAM}`);
+    // A bundler that writes CommonJS leaves `import.meta` empty.
+    return createRequire(import.meta.url ?? __filename).resolve(
+      `${PLATFORM_PACKAGE}/bin/${PROGRAM}`,
+    );
   } catch {
     return PROGRAM;
   }
@@ -22,6 +25,7 @@ export function findBinary(given: string | undefined): string {
 export function cannotRun(binary: string, cause: Error): OsierError {
   const hint =
     `install the package ${PLATFORM_PACKAGE}, which \`cargo xtask dist\` builds, ` +
+    "keep it within reach of the bundle if this program is bundled, " +
     "or give the program's path in the option `binary` or in OSIER_BIN";
   return new OsierError(`cannot run ${binary} (${cause.message})`, hint, undefined, "no_binary");
 }
