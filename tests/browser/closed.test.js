@@ -88,6 +88,32 @@ test("an owner invites a person, changes their role, and removes them", async (t
   await theirs.locator("#verdict").getByText("no longer in the space").waitFor();
 });
 
+test("an admin knows a spammer by its name and its words, and deletes those", async (t) => {
+  const [{ owner, path }, guest] = await Promise.all([found(t), Node.start(t)]);
+  await owner.api("POST", `${path}/topics`, { name: "staff", readers: [] });
+  const { link } = await owner.api("POST", `${path}/links`, { kind: "invite" });
+  await guest.api("POST", "/v1/spaces", { ticket: link });
+  const general = "/v1/topics/general";
+  const value = { subject: "profile", key: "name", value: { text: "<i>Watches</i>" } };
+  await until("it has the topic", async () => (await guest.api("GET", general)).may_write);
+  await guest.api("POST", `${general}/values`, value);
+  await guest.api("POST", `${general}/entries`, { entries: ["buy now"] });
+  const texts = async () => (await owner.api("GET", `${general}/messages`)).messages.length;
+  await until("the spam has arrived", async () => (await texts()) === 1);
+
+  const page = await logIn(t, browser, owner, PHONE);
+  assert.deepEqual(await page.locator("[data-mark=private]").allTextContents(), ["staff"]);
+  await openSpace(page, NAME);
+  await page.locator("#members").getByText("Calls itself “<i>Watches</i>”").waitFor();
+  await audit(page, "closed-members-phone");
+  await press(page, `Remove: ${guest.id.slice(0, 8)}`);
+  await page.getByRole("dialog").getByText("Last wrote “buy now” in general").waitFor();
+  await page.getByLabel("Also delete all that it has written").check();
+  await audit(page, "closed-remove-phone");
+  await press(page, "Remove");
+  await until("the spam is gone", async () => (await texts()) === 0);
+});
+
 test("a closed topic offers no ticket and no grant, but leads to the invites", async (t) => {
   const { owner, path } = await found(t);
   const page = await logIn(t, browser, owner);

@@ -279,8 +279,8 @@ test("the chat", LIMIT, async (t) => {
     await press(one, "Retract");
     await untilLast(two, "This message was retracted.");
 
-    one.once("dialog", (dialog) => dialog.accept());
     await pressInMembers(one, "Remove");
+    await one.getByRole("button", { name: "Remove the member" }).click();
     await untilMembers(one, ["owner, 2 devices"]);
     await two.locator("#notice", { hasText: "has been removed" }).waitFor();
     assert(!(await two.isVisible("#text")));
@@ -323,7 +323,8 @@ test("the chat on a phone", LIMIT, async (t) => {
   await t.test("a link waits for a person, and can be used afterwards", async () => {
     const link = `${site.origin}/#${await club.invite({ uses: 1 })}`;
     await page.goto(link);
-    await page.getByText("Join this chat?").waitFor();
+    await page.getByText("Join “club”?").waitFor();
+    assert.equal(await page.textContent("#effect"), "This invite makes you a new member.");
     await assertAccessible(page);
     await page.getByRole("link", { name: "Not now" }).click();
     await page.getByLabel("Paste your invite").waitFor();
@@ -393,10 +394,34 @@ test("the chat on a phone", LIMIT, async (t) => {
     replacement.on("framenavigated", (frame) => visited.push(frame.url()));
     await replacement.goto((await WebServer.of(t)).origin);
     await replacement.getByLabel("Paste your invite").fill(link);
+    await replacement.getByText("This recovery link signs this device in").waitFor();
     await replacement.getByRole("button", { name: "Join" }).click();
     await replacement.locator("#me b", { hasText: "Newcomer" }).waitFor({ state: "attached" });
     assert(!(await replacement.isVisible("#introduce")));
     assert(visited.every((address) => !address.includes(link)));
+
+    replacement.once("dialog", (dialog) => dialog.accept());
+    await pressInMembers(replacement, "Sign out my other devices");
+    await page.locator("#notice", { hasText: "has been removed" }).waitFor();
+  });
+
+  await t.test("a moderator removes a spammer with its 5,000 messages", async (t) => {
+    const { node: spammer } = await Archive.of(t, 0);
+    const spammed = await spammer.joinSpace(await club.invite());
+    await spammed.topic("general").set("profile", "name", "Spammer");
+    await spammer.publish(spammed.topic("general").id, ...Array(5000).fill("spam"));
+    const moderator = await phone.newPage();
+    await follow(moderator, `${(await WebServer.of(t)).origin}/#${await club.deviceLink()}`);
+    await untilLast(moderator, "spam");
+
+    await moderator.click("#show-members");
+    await moderator.locator("#members li", { hasText: "Spammer" }).getByRole("button").click();
+    await moderator.getByLabel("Delete all that they have written").check();
+    await assertAccessible(moderator);
+    await moderator.getByRole("button", { name: "Remove the member" }).click();
+    await untilLast(moderator, "agreed");
+    await untilStatus(moderator, "proven");
+    assert(!(await texts(moderator)).includes("spam"));
   });
 });
 

@@ -1,16 +1,18 @@
 // The dialog that asks before a drastic action.
 
-import { at, dialog, text } from "./dom.js";
+import { at, dialog, field, text } from "./dom.js";
 import * as form from "./form.js";
 
 /**
  * @typedef {object} Question
  * @property {string} title
  * @property {string} subject The whole id or name of what the action applies to.
+ * @property {string} [about] Helps to recognise the subject.
  * @property {string} effect
+ * @property {string} [option] The label of a checkbox, whose state `action` gets.
  * @property {string} verb The label of the button.
  * @property {string} waiting Says what the action waits for.
- * @property {() => Promise<void>} action The dialog stays open and shows the error if this fails.
+ * @property {(isChecked: boolean) => Promise<void>} action The dialog stays open and shows the error if this fails.
  * @property {HTMLElement} [focus] Gets the focus afterwards, if the action removes its own button.
  */
 
@@ -23,6 +25,10 @@ export function ask(question) {
   form.reset("confirm-form");
   text(at("confirm-title"), question.title);
   text(at("confirm-subject"), question.subject);
+  text(at("confirm-about"), question.about ?? "");
+  at("confirm-about").hidden = !question.about;
+  text(at("confirm-option-text"), question.option ?? "");
+  at("confirm-option-field").hidden = !question.option;
   text(at("confirm-effect"), question.effect);
   text(at("confirm-submit"), question.verb);
   dialog("confirm").showModal();
@@ -32,7 +38,7 @@ export function init() {
   form.onSubmit("confirm-form", "", async () => {
     const question = pending;
     form.report(at("confirm-form"), question.waiting);
-    await question.action();
+    await question.action(field("confirm-option").checked);
     // The dialog may have been cancelled, and opened for something else.
     if (question !== pending) return;
     dialog("confirm").close();

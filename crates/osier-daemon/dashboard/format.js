@@ -33,4 +33,4 @@ export const localTimes = (text) =>
 export const duration = (ms) =>
   ms < 120000 ? `${Math.ceil(ms / 1000)} s` : `${Math.round(ms / 60000)} min`;
 
-export const ROLES = { archive: "archive", peer: "member", replay: "recent history only" };
+export const ROLES = { archive: "archive", peer: "peer", replay: "recent history only" };

@@ -57,6 +57,5 @@ export const ofTopic = (id) => byId(id) ?? groups.find(({ topics }) => topics.ha
  */
 export const isClosed = (topic) => topic.closed === true;
 
-/** Who writes in a closed topic. Only the roster says so. @param {string} id */
-export const writingInRoster = (id) =>
-  ofTopic(id)?.roster?.topics.find((topic) => topic.id === id)?.writing;
+/** Only the roster says who reads and writes a closed topic. @param {string} id */
+export const inRoster = (id) => ofTopic(id)?.roster?.topics.find((topic) => topic.id === id);

@@ -3,24 +3,66 @@
 import { ask } from "./confirm.js";
 import { at, find, rows, set, text } from "./dom.js";
 import * as form from "./form.js";
-import { plural, short } from "./format.js";
+import { moment, plural, short } from "./format.js";
 import * as node from "./node.js";
 import { change, isOutside, rights, SERVER_WAIT } from "./roster.js";
+import * as traces from "./traces.js";
 
 const ROLE_ORDER = ["owner", "admin", "member"];
 
 const EFFECTS = {
   remove:
     "All of the member's devices stop writing, and get nothing new from any node that knows of " +
-    "the removal. They keep the history that they have. The member's messages stay, except those " +
-    "that the server does not have yet. All open invites are closed, because the person may know one.",
+    "the removal. They keep the history that they have. Unless deleted, the member's messages " +
+    "stay, except those that the server does not have yet. All open invites are closed, because the person may know one.",
   admin:
     "An admin can invite people, remove ordinary members, manage topics and retract any message.",
   member: "The person stays a member. The open invites that the person has made are closed.",
 };
 
+/** @type {Map<string, import("./traces.js").Trace>} */
+let known = new Map();
+
+/** The roster that is shown, and whether traces are being read for it or an earlier one. */
+let shown = { space: "", roster: /** @type {Roster | undefined} */ (undefined) };
+let isReading = false;
+
 /** @param {string} space @param {Roster} roster */
 export function show(space, roster) {
+  if (space !== shown.space) known = new Map();
+  shown = { space, roster };
+  draw(space, roster);
+  void readTraces();
+}
+
+/** One reading at a time, because a crowd that joins changes the roster many times a second. */
+async function readTraces() {
+  const asked = shown;
+  if (isReading || !asked.roster) return;
+  isReading = true;
+  const found = await traces.find(asked.roster);
+  isReading = false;
+  if (asked.space === shown.space && shown.roster) {
+    known = found;
+    draw(shown.space, shown.roster);
+  }
+  if (asked !== shown) await readTraces();
+}
+
+/** @param {string} member */
+function calledBy(member) {
+  const name = known.get(member)?.name;
+  return name ? `Calls itself “${name}”. ` : "";
+}
+
+/** @param {string} member */
+function lastWords(member) {
+  const last = known.get(member)?.last;
+  return last ? `Last wrote “${last.text}” in ${last.topic}, ${moment(last.time)}. ` : "";
+}
+
+/** @param {string} space @param {Roster} roster */
+function draw(space, roster) {
   at("members-stale").hidden = !isOutside(roster);
   const may = rights(roster);
   /** @param {RosterMember} member */
@@ -40,6 +82,7 @@ function describe(row, { id, role, devices }, isMe) {
   text(find(row, ".name"), isMe ? `${short(id)} (you)` : short(id));
   set(find(row, ".name"), { title: id });
   text(find(row, ".kind"), role);
+  text(find(row, ".trace"), calledBy(id) + lastWords(id));
   const names = devices.map((device) => (device === node.me.node ? "this node" : short(device)));
   const total = plural(devices.length, "device");
   text(find(row, ".standing"), names.length ? `${total}: ${names.join(", ")}` : total);
@@ -60,12 +103,14 @@ function askToRemove(space, member) {
   ask({
     title: "Remove this member?",
     subject: member,
+    about: calledBy(member) + lastWords(member),
     effect: EFFECTS.remove,
+    option: "Also delete all that it has written, for good",
     verb: "Remove",
     waiting: SERVER_WAIT,
     focus: at("members-card"),
-    async action() {
-      await change(space, { action: "remove_member", member });
+    async action(retract) {
+      await change(space, { action: "remove_member", member, retract });
       form.report(at("space-status"), `Removed ${short(member)}.`);
     },
   });
@@ -77,6 +122,7 @@ function askRole(space, member, role) {
   ask({
     title: `Make this person ${becomes}?`,
     subject: member,
+    about: calledBy(member) + lastWords(member),
     effect: EFFECTS[role],
     verb: "Change role",
     waiting: SERVER_WAIT,

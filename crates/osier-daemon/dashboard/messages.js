@@ -83,7 +83,7 @@ function whyReadOnly(current) {
   const isArchive = grouping.ofTopic(current.id)?.roster?.membership === "archive";
   if (isArchive) return `${readOnly} It is an archive, and no member.`;
   // The topic's summary names a removal or a halt.
-  const isForAdmins = grouping.writingInRoster(current.id) === "granted";
+  const isForAdmins = grouping.inRoster(current.id)?.writing === "granted";
   return isForAdmins ? "Only admins can write here." : "This node cannot write here.";
 }
 

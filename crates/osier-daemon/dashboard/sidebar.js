@@ -73,6 +73,7 @@ function topics(list, listed, selected) {
     const current = id === selected ? "page" : undefined;
     set(find(row, "a"), { href: `#topic=${id}`, "aria-current": current });
     label(row, topic, listed);
+    set(find(row, ".name"), { "data-mark": grouping.inRoster(id)?.readers ? "private" : undefined });
     badge(find(row, ".badge"), status.badge);
     prose(find(row, ".brief"), status.brief);
     const bar = find(row, "progress");

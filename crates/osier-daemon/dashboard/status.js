@@ -40,6 +40,7 @@ export function show(topic) {
     // A closed topic has no owner.
     owner: grouping.isClosed(topic) ? "" : owner,
     "this node's role": ROLES[topic.role],
+    "who can read": readers(topic),
     "who can write": writers(topic),
     "own messages that no archive has confirmed": pending ? count(pending) : "",
     "own messages that were not delivered": undelivered ? count(undelivered) : "",
@@ -59,11 +60,18 @@ export function show(topic) {
 }
 
 /** @param {Topic} topic */
+function readers(topic) {
+  const listed = grouping.inRoster(topic.id);
+  if (!listed) return "";
+  return listed.readers ? `private: ${plural(listed.readers.length, "member")}` : "all members";
+}
+
+/** @param {Topic} topic */
 function writers(topic) {
   if (!grouping.isClosed(topic)) {
     return topic.writing === "open" ? "anyone with the ticket" : "owner and granted nodes";
   }
-  const writing = grouping.writingInRoster(topic.id);
+  const writing = grouping.inRoster(topic.id)?.writing;
   if (!writing) return "";
   return writing === "open" ? "members who read it" : "admins who read it";
 }

@@ -17,7 +17,7 @@ export async function openSpace(node) {
   const id = localStorage.getItem(keyOf(node, offered));
   if (id) return node.space(id);
 
-  const link = await askToJoin(offered);
+  const link = await askToJoin(node, offered);
   const membership = await currentMembership(node);
   const space = await join(node, link);
   if (!(await space.status()).closed) {
@@ -39,12 +39,24 @@ export async function openSpace(node) {
 
 /**
  * Mail scanners open links and run their scripts, so only a person's click may use one up.
+ * @param {Osier} node
  * @param {string} offered The page's link. Without one, the person pastes it.
  */
-async function askToJoin(offered) {
+async function askToJoin(node, offered) {
   const form = find("#join", HTMLFormElement);
   const pasted = find("input", HTMLInputElement, form);
+  const chosen = () => pasted.value.trim().replace(/^.*#/, "");
+  const explain = async () => {
+    const link = chosen();
+    // A ticket has no preview, and the join says what is wrong with anything else.
+    const preview = await node.previewLink(link).catch(() => undefined);
+    if (link !== chosen()) return;
+    find("h3", HTMLElement, form).textContent = `Join ${preview ? `“${preview.name}”` : "this chat"}?`;
+    find("#effect", HTMLElement).textContent = preview?.text ?? "";
+  };
   pasted.value = offered;
+  pasted.oninput = explain;
+  await explain();
   find("label", HTMLElement, form).hidden = offered !== "";
   find("a", HTMLElement, form).hidden = offered === "";
   showStatus("unproven", "Nothing is joined until you say so.");
@@ -52,7 +64,7 @@ async function askToJoin(offered) {
   await new Promise((resolve) => {
     form.onsubmit = (event) => resolve(event.preventDefault());
   });
-  const link = pasted.value.trim().replace(/^.*#/, "");
+  const link = chosen();
   form.reset();
   form.hidden = true;
   showStatus("loading", "Joining.");

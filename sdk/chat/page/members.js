@@ -5,6 +5,8 @@ import { nameOf, showAuthor } from "./names.js";
 
 /** @import { RosterMember, SpaceHandle } from "osier-client" */
 
+const removal = find("#removal", HTMLDialogElement);
+const signOut = find("#sign-out", HTMLButtonElement);
 const template = find("#member", HTMLTemplateElement);
 
 /** A member can remove those of a lower rank. */
@@ -16,9 +18,11 @@ const REMOVED = "This browser has been removed from the space. To return, ask fo
 export async function showMembers(space) {
   for await (const roster of space.followRoster()) {
     if (roster.type !== "roster") continue;
-    const { members, membership, halt, text } = roster;
+    const { members, membership, archives, halt, text } = roster;
     const isIn = membership === "device";
-    const role = isIn ? members.find(({ id }) => id === space.me)?.role : undefined;
+    const me = isIn ? members.find(({ id }) => id === space.me) : undefined;
+    const role = me?.role;
+    offerSignOut(space, me?.devices ?? [], archives);
     // The style sheet hides what this role may not do. The node enforces it.
     document.body.dataset.role = role ?? "none";
 
@@ -46,9 +50,37 @@ function createRow(space, { id, role, devices }, myRole) {
   find("small", HTMLElement, row).textContent = role + count;
   const remove = find("button", HTMLButtonElement, row);
   remove.hidden = RANKS[myRole] <= RANKS[role];
-  remove.onclick = () => {
-    const question = `Remove ${nameOf(id)}? This also closes all open invites.`;
-    if (confirm(question)) space.remove(id).catch(showProblem);
-  };
+  remove.onclick = () => askToRemove(space, id);
   return row;
+}
+
+/**
+ * @param {SpaceHandle} space
+ * @param {string} member
+ */
+function askToRemove(space, member) {
+  const retract = find("input", HTMLInputElement, removal);
+  find("h3", HTMLElement, removal).textContent = `Remove ${nameOf(member)}?`;
+  retract.checked = false;
+  removal.returnValue = "";
+  removal.onclose = () => {
+    if (removal.returnValue !== "remove") return;
+    space.remove(member, { retract: retract.checked }).catch(showProblem);
+  };
+  removal.showModal();
+}
+
+/**
+ * A lost device acts for its member until another one removes it.
+ * @param {SpaceHandle} space
+ * @param {string[]} devices
+ * @param {string[]} archives The server may be a device of the owner, and must stay.
+ */
+function offerSignOut(space, devices, archives) {
+  const staying = devices.filter((device) => archives.includes(device));
+  signOut.hidden = devices.length - staying.length < 2;
+  signOut.onclick = () => {
+    const question = "Sign out all your other devices? Each then needs a new link.";
+    if (confirm(question)) space.keepDevices(staying).catch(showProblem);
+  };
 }

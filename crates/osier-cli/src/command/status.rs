@@ -152,12 +152,20 @@ pub(super) fn topic_table(out: Output, topics: &[Topic], spaces: &[Space]) -> St
             topic.entries.to_string(),
             topic.authors.to_string(),
             topic.role.joined_as(topic.light),
-            topic.writing.to_string(),
+            writing(topic),
             or_dash(topic.synced.as_ref().map(|synced| &synced.coverage)),
         ];
         (topic.status.badge.kind.tone().into(), cells)
     });
     table::render(out, headings, rows)
+}
+
+/// The ticket of a closed topic says "open", whoever may write.
+fn writing(topic: &Topic) -> String {
+    match topic.closed {
+        Some(_) => "by roster".to_owned(),
+        None => topic.writing.to_string(),
+    }
 }
 
 pub(super) fn show_topic(out: Output, topic: &Topic) -> Result {
@@ -176,7 +184,7 @@ pub(super) fn show_topic(out: Output, topic: &Topic) -> Result {
         ("topic", one_line(&topic.name)),
         ("id", topic.id.to_string()),
         ("owner", owner),
-        ("writing", format!("{}{read_only}", topic.writing)),
+        ("writing", format!("{}{read_only}", writing(topic))),
         ("role", topic.role.joined_as(topic.light)),
         ("rule", topic.rule.clone()),
         ("phase", out.paint(tone, topic.phase)),
