@@ -231,7 +231,15 @@ fn records() -> Vec<(&'static str, Fields)> {
             change(21, &writer().field("entries", [20]).field("takes", [1])),
         ),
         ("dismissing a loss", change(22, &none())),
-        ("a change of a later release", change(23, &none())),
+        (
+            "erasing a member",
+            change(23, &none().field("a member", [0]).field("member", MEMBER)),
+        ),
+        (
+            "erasing a topic",
+            change(23, &none().field("a topic", [1]).field("topic", TOPIC)),
+        ),
+        ("a change of a later release", change(24, &none())),
         ("a record of a later release", without_cuts(&step(4))),
         ("a byte too many", founding().field("one more", [0])),
     ]);
@@ -316,7 +324,8 @@ fn extended_records() -> Vec<(&'static str, Fields)> {
                 .field("node", [0xa7; 32])
                 .field("outdated", [1]),
         ),
-        ("an amendment of a later release", amendment(5)),
+        ("a reinstatement", amendment(7).field("erasure", [0x10; 32])),
+        ("an amendment of a later release", amendment(8)),
     ];
     let record = |extension: &Fields| {
         let step = step(3).field(

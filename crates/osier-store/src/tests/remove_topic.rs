@@ -36,6 +36,12 @@ fn rows(store: &Store) -> u64 {
     store.backup(&folder.path().join("copy")).unwrap().rows
 }
 
+/// A row says that the file is due to be scrubbed, until it is.
+fn clear(store: &Store) {
+    while store.clear_removed().unwrap() {}
+    store.final_scrub().unwrap();
+}
+
 fn is_clean(store: &Store) -> bool {
     store.check(&mut |_, _| {}).unwrap().is_clean()
 }
@@ -83,7 +89,7 @@ fn an_interrupted_removal_resumes() {
             assert_eq!(summary(&store, topic()), Summary::empty());
             assert_eq!(store.topics().unwrap(), []);
             cut_off += usize::from(rows(&store) > without);
-            while store.clear_removed().unwrap() {}
+            clear(&store);
             assert_eq!(rows(&store), without);
         }
     }
@@ -99,7 +105,7 @@ fn a_topic_can_be_rejoined_during_its_removal() {
     store.unregister_topic(topic()).unwrap().unwrap();
     assert!(store.clear_removed().unwrap());
     store.commit(&batch(topic(), 40)).unwrap();
-    while store.clear_removed().unwrap() {}
+    clear(&store);
     assert_eq!(summary(&store, topic()), whole);
     assert_eq!(rows(&store), needed);
     assert!(is_clean(&store));

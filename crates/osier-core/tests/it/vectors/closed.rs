@@ -33,11 +33,22 @@ fn closed_vectors_hold() {
             })
         });
     });
+    let invite = link(&ticket()).with("seed", [&b"invite\0\0"[..], &[0x5e; 24]].concat());
+    let labelled = |name: &str, kind: &str| {
+        let mut labelled = vector(name, &invite);
+        labelled["text"] = json!(format!(
+            "osier1{kind}{}",
+            labelled["text"].as_str().expect("a text")
+        ));
+        labelled
+    };
     let links = vec![
         vector("good", &link(&ticket())),
         vector("to a topic", &link(&ticket().with("topic", [0x70; 32]))),
         vector("without a seed", &link(&ticket()).before("seed")),
         vector("a ticket", &ticket()),
+        labelled("an invite that names its kind", "invite"),
+        labelled("an invite that claims another kind", "device"),
     ];
     file.list("links", links, &|vector| {
         judge(vector, |link: &SpaceLink| {

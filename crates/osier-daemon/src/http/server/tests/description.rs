@@ -349,8 +349,20 @@ async fn a_rosters_stream_a_new_server_and_a_leftover_are_described() {
 
     let token = post("/v1/server-tokens", json!({ "expires_in": "1h" }));
     let recovery = rig.json("/v1/spaces/club/recovery-link");
+    let preview = post("/v1/link-preview", json!({ "link": recovery["link"] }));
+    assert_eq!(preview["kind"], "recovery");
     let request = json!({ "recovery_link": recovery["link"], "server": token["token"] });
     assert_eq!(post("/v1/replace-server", request)["closed"], true);
+    for (method, path, body) in [
+        ("get", "/v1/server-tokens", None),
+        ("put", "/v1/server-tokens/{id}", Some(r#"{"bytes_max": 1}"#)),
+        ("delete", "/v1/server-tokens/{id}", None),
+    ] {
+        let request = path.replace("{id}", token["id"].as_str().unwrap());
+        let (status, media, text) = send(&rig, method, &request, body, true);
+        assert_eq!(status, 200, "{method} {path}: {text}");
+        description.check(method, path, status, &media, &text);
+    }
 
     assert_eq!(send(&rig, "delete", "/v1/spaces/club", None, true).0, 200);
     let listed = rig.json("/v1/leftovers");
