@@ -151,7 +151,7 @@ pub(crate) enum Command {
         /// The hash of a message or a value, which `osier log --tail` or `osier value list` prints
         #[arg(required_unless_present = "author")]
         hash: Option<String>,
-        /// Instead of a hash: retract all messages and values of this node
+        /// Instead of a hash: retract all messages and values of this node; `me` for those of all your devices
         #[arg(long, value_name = "NODE", conflicts_with = "hash")]
         author: Option<String>,
     },

@@ -57,6 +57,21 @@ impl<S: Sync> FromRequestParts<S> for NodeParam {
     }
 }
 
+/// The id in `{node}`, or `None` for `me`.
+pub(crate) struct AuthorParam(pub(crate) Option<NodeId>);
+
+impl<S: Sync> FromRequestParts<S> for AuthorParam {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> ApiResult<Self> {
+        if segment(parts, "node").await? == "me" {
+            return Ok(Self(None));
+        }
+        let NodeParam(node) = NodeParam::from_request_parts(parts, state).await?;
+        Ok(Self(Some(node)))
+    }
+}
+
 /// The entry's hash in `{hash}`.
 pub(crate) struct HashParam(pub(crate) EntryHash);
 

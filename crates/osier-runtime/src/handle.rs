@@ -15,7 +15,7 @@ use osier_core::{
     TopicId, WriteKey,
 };
 use osier_roster::{Log, Server};
-use osier_session::{BucketMarker, Demand, HostRequest, StorePoint, View};
+use osier_session::{BucketMarker, ChainListing, ChainPage, Demand, HostRequest, StorePoint, View};
 use osier_status::{CompletionDetail, PassedOn, TopicState};
 use osier_store::{Store, TopicRecord};
 use osier_sync::{
@@ -246,7 +246,9 @@ impl Node {
     ) -> Result<Vec<EntryHash>, NodeError> {
         match self.request(input).await? {
             Reply::Published(hashes) => Ok(hashes),
-            Reply::Done | Reply::PassedOn(_) | Reply::Recorded(_) => Ok(Vec::new()),
+            Reply::Done | Reply::PassedOn(_) | Reply::Recorded(_) | Reply::Listed(_) => {
+                Ok(Vec::new())
+            }
         }
     }
 
@@ -271,7 +273,9 @@ impl Node {
                 }
                 Ok(passed)
             }
-            Reply::Done | Reply::Published(_) | Reply::Recorded(_) => Ok(PassedOn::Alone),
+            Reply::Done | Reply::Published(_) | Reply::Recorded(_) | Reply::Listed(_) => {
+                Ok(PassedOn::Alone)
+            }
         }
     }
 
@@ -374,6 +378,25 @@ impl Node {
         self.request(raise).await.map(|_| ())
     }
 
+    /// Has a light node's archive list a page of a chain. `None` if no complete one can.
+    pub async fn list_chain(
+        &self,
+        topic: TopicId,
+        page: ChainPage,
+    ) -> Result<Option<ChainListing>, NodeError> {
+        match self
+            .request(|command| Input::ListChain {
+                command,
+                topic,
+                page,
+            })
+            .await?
+        {
+            Reply::Listed(listing) => Ok(listing),
+            _ => Ok(None),
+        }
+    }
+
     /// Changes the roster of a closed space. Returns the record once [`Node::rosters`] has it.
     pub async fn change_roster(
         &self,
@@ -390,7 +413,9 @@ impl Node {
             .await?
         {
             Reply::Recorded(record) => Ok(record),
-            Reply::Done | Reply::PassedOn(_) | Reply::Published(_) => Err(NodeError::Failed),
+            Reply::Done | Reply::Listed(_) | Reply::PassedOn(_) | Reply::Published(_) => {
+                Err(NodeError::Failed)
+            }
         }
     }
 

@@ -125,8 +125,9 @@ pub use peer_address::PeerAddress;
 pub use proof::find_topic;
 pub use provider::{ProviderConfig, ProviderSession};
 pub use refresh::{
-    CacheGoal, CacheSize, ChainSpan, Digest, HeldEntry, Receipt, Refresh, RefreshClient,
-    RefreshMarker, RefreshOrder, RefreshProvider, Refreshed, SpanContent, quarantined_entry,
+    CacheGoal, CacheSize, ChainListing, ChainPage, ChainSpan, Digest, HeldEntry, Receipt, Refresh,
+    RefreshClient, RefreshMarker, RefreshOrder, RefreshProvider, Refreshed, SpanContent,
+    quarantined_entry,
 };
 pub use replay::{Keep, ReplayNext, ReplayStep, SurveyRequest};
 pub use roster::{RosterOrder, RosterPart, RosterStream};

@@ -28,12 +28,14 @@
 //! | `select` | which entries a cache should have |
 //! | `inventory` | which it has, and what must change |
 //! | `audit` | what the provider lacks of the entries outside it |
+//! | `listing` | what it has of one author |
 //! | `upload` | handing entries over, and their receipts |
 //! | `provider`, `client` | the state machines |
 
 mod audit;
 mod client;
 mod inventory;
+mod listing;
 mod provider;
 mod select;
 #[cfg(test)]
@@ -52,6 +54,7 @@ use serde::{Deserialize, Serialize};
 pub use self::{
     audit::{ChainSpan, HeldEntry, SpanContent},
     client::RefreshClient,
+    listing::{ChainListing, ChainPage},
     provider::RefreshProvider,
     upload::quarantined_entry,
 };
@@ -75,6 +78,8 @@ pub struct RefreshOrder {
     pub own_record: Option<EntryHash>,
     /// Whether a delivery begins with a batch of the retractions alone, which a full archive still takes.
     pub retracts_first: bool,
+    /// What to list on the way.
+    pub page: Option<ChainPage>,
 }
 
 /// What a cache should hold (`LGT-4`). The field order is the wire format.
@@ -185,6 +190,8 @@ pub struct Refreshed {
     pub screen: Option<ScreenEdit>,
     /// The views that it is for.
     pub saved_views: Vec<ValueQuery>,
+    /// The page that was ordered. It has no listing if the provider is not complete, or knows no audits.
+    pub page: Option<(ChainPage, Option<ChainListing>)>,
 }
 
 impl Digest {

@@ -318,6 +318,7 @@ impl Engine {
             | Input::DismissLoss { topic, .. }
             | Input::SetRule { topic, .. }
             | Input::Demand { topic, .. }
+            | Input::ListChain { topic, .. }
             | Input::Timeline { topic, .. }
             | Input::Neighbor { topic, .. }
             | Input::Reached { topic, .. }
@@ -364,6 +365,7 @@ impl Engine {
             | Input::PassOn { command, topic, .. }
             | Input::Trust { command, topic, .. }
             | Input::Demand { command, topic, .. }
+            | Input::ListChain { command, topic, .. }
             | Input::DeclareRestored { command, topic }
             | Input::AllowWrites { command, topic }
             | Input::DismissLoss { command, topic }

@@ -10,8 +10,8 @@ use osier_core::{
 use osier_policy::{AccessList, Rank, Rule};
 use osier_roster::{Exchange, Log, Revision};
 use osier_session::{
-    Appended, Checkpoints, ClientEnd, Demand, Hello, Keep, Lsn, MissingText, Mode, Notice,
-    PeerAddress, ProviderEnd, ReadEvent, Refreshed, StorePoint, Summary, Token,
+    Appended, ChainPage, Checkpoints, ClientEnd, Demand, Hello, Keep, Lsn, MissingText, Mode,
+    Notice, PeerAddress, ProviderEnd, ReadEvent, Refreshed, StorePoint, Summary, Token,
 };
 use osier_status::CommandError;
 
@@ -89,6 +89,12 @@ pub enum Input {
         command: CommandId,
         topic: TopicId,
         demand: Demand,
+    },
+    /// Has a light node ask its archive for the hashes of an author's entries.
+    ListChain {
+        command: CommandId,
+        topic: TopicId,
+        page: ChainPage,
     },
     /// Opens or resizes a timeline. Answered by [`crate::Output::Timeline`] after every change.
     Timeline {

@@ -10,9 +10,9 @@ use osier_core::{
 use osier_policy::Rank;
 use osier_roster::{Exchange, Log};
 use osier_session::{
-    Advance, BucketReader, CacheEdit, Checkpoints, FailureReason, Hello, Interest, LogPrefix, Lsn,
-    Notice, OfferScope, PeerAddress, Query, ReadGoal, RefreshOrder, Refuse, RefuseReason,
-    ReplayStep, RequestKind, RosterOrder, Source, Span, TextRequest, Token,
+    Advance, BucketReader, CacheEdit, ChainListing, Checkpoints, FailureReason, Hello, Interest,
+    LogPrefix, Lsn, Notice, OfferScope, PeerAddress, Query, ReadGoal, RefreshOrder, Refuse,
+    RefuseReason, ReplayStep, RequestKind, RosterOrder, Source, Span, TextRequest, Token,
 };
 use osier_status::{CommandError, PassedOn, SyncEvent};
 
@@ -323,4 +323,6 @@ pub enum Reply {
     PassedOn(PassedOn),
     /// The record that has changed a roster.
     Recorded(RecordHash),
+    /// `None` if no complete archive can list the page now.
+    Listed(Option<ChainListing>),
 }

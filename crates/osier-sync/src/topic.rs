@@ -212,6 +212,7 @@ impl Topic {
             Input::Demand {
                 command, demand, ..
             } => light::raise_demand(base, completion, command, demand, cx),
+            Input::ListChain { command, page, .. } => light::list_chain(base, command, page, cx),
             Input::AllowWrites { command, .. } => {
                 completion.history.allow_writes(base, command, cx);
             }

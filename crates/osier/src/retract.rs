@@ -1,8 +1,10 @@
 //! Retracting a message (`specs/14-retraction.md`).
 
+mod all;
+
 use std::collections::BTreeSet;
 
-use osier_core::{Entry, EntryHash, Kind, Label, NodeId, Retraction, Role, Seq, Thread, Verified};
+use osier_core::{Entry, EntryHash, Kind, Label, NodeId, Retraction, Role, Seq, Verified};
 use osier_session::{Mark, View, ViewError, quarantined_entry, stored_entry};
 
 use crate::{
@@ -13,14 +15,6 @@ use crate::{
 
 /// Retractions in one write, which must fit the space that a full disk has left.
 const BATCH_RECORDS_MAX: usize = 1024;
-
-/// An author's messages and values that are not retracted yet.
-#[derive(Default)]
-struct Standing {
-    hashes: Vec<EntryHash>,
-    /// Those that clear a key. What they have cleared on other devices must not return (`CLO-9`).
-    clears: Vec<Verified<Entry>>,
-}
 
 impl Topic {
     /// Removes a message's items on every node, and returns the hash of the record that does it.
@@ -114,106 +108,6 @@ impl Topic {
         }
         let records = self.publish_retractions(&[entry]).await?;
         records.first().copied().ok_or(Error::Stopped)
-    }
-
-    /// Retracts all messages and values that `author` has written so far, and returns the hashes of the records.
-    /// Nostr events stay. If the call is interrupted, another one retracts the rest.
-    ///
-    /// `author` is one device, also in a closed space, where a member's id is that of its first device.
-    ///
-    /// On the control topic of a space, it does so in every listed topic in which this node may.
-    ///
-    /// # Errors
-    /// If this node lacks some of what `author` has written, or cannot get up to date with its archives within ten
-    /// seconds, and as for [`Topic::retract`].
-    pub async fn retract_all(&self, author: NodeId) -> Result<Vec<EntryHash>> {
-        let is_own = self.authors()?.may_retract(self.inner.id(), author) && !self.is_owned()
-            || author == self.inner.id();
-        if !is_own && self.is_closed() {
-            return Err(Error::invalid(
-                "in a closed space, an admin retracts single messages, or removes the member with all that it wrote (`osier space remove-member --retract`)",
-            ));
-        }
-        if !is_own {
-            self.require_owner()?;
-        }
-        let mut topics = vec![self.clone()];
-        if let Some(space) = self.as_space()? {
-            topics.extend(space.joined_topics()?);
-            topics.retain(|topic| topic.is_owned() || is_own);
-        }
-        // All are searched first, so that the call is refused as a whole.
-        let mut found = Vec::new();
-        for topic in &topics {
-            found.push(topic.standing_messages(author).await?);
-        }
-        let mut records = Vec::new();
-        for (topic, standing) in topics.iter().zip(found) {
-            for clear in &standing.clears {
-                topic
-                    .retract_replaced(topic.replaced_by(clear).await?)
-                    .await?;
-            }
-            records.extend(topic.publish_retractions(&standing.hashes).await?);
-        }
-        Ok(records)
-    }
-
-    async fn standing_messages(&self, author: NodeId) -> Result<Standing> {
-        // A node without room cannot get up to date until it has made some.
-        if self
-            .completion()
-            .await
-            .is_none_or(|detail| detail.refusal.is_none())
-        {
-            self.require_up_to_date(None).await?;
-        }
-        let info = self.info().await?;
-        if !info.coverage.is_complete() && !self.has_own_chain(author, info.own_seq).await? {
-            return Err(Error::PartialHistory);
-        }
-        let store = self.inner.store()?;
-        self.read(move |view| {
-            let mut standing = Standing::default();
-            let logged = view.chain(&author, None, usize::MAX).map_err(Error::read)?;
-            let set_aside = view
-                .quarantined_chain(&author, Seq::FIRST)
-                .map_err(Error::read)?;
-            let logged = logged.iter().map(|(_, hash)| stored_entry(view, hash));
-            for entry in logged.chain(set_aside.iter().map(|place| quarantined_entry(view, place)))
-            {
-                let Some(entry) = entry.map_err(Error::read)? else {
-                    continue;
-                };
-                let has_content = entry.header().kind() == Kind::APPLICATION
-                    || is_value(&entry) && !Thread::is_pointer(&entry);
-                if has_content && !store.is_retracted(&entry)? {
-                    standing.hashes.push(entry.hash());
-                    if Label::of(&entry).is_some_and(|label| !label.is_set) {
-                        standing.clears.push(entry);
-                    }
-                }
-            }
-            Ok(standing)
-        })
-        .await
-    }
-
-    /// Whether `author` is this node, and it has kept all that it has written, as a light node does (`LGT-17`).
-    async fn has_own_chain(&self, author: NodeId, last: u64) -> Result<bool> {
-        if author != self.inner.id() {
-            return Ok(false);
-        }
-        self.read(move |view| {
-            let logged = view.chain(&author, None, usize::MAX).map_err(Error::read)?;
-            let kept = view
-                .quarantined_chain(&author, Seq::FIRST)
-                .map_err(Error::read)?;
-            let mut held: BTreeSet<Seq> = logged.iter().map(|(seq, _)| *seq).collect();
-            held.extend(kept.iter().map(|place| place.seq));
-            Ok(held.len() as u64 >= last)
-        })
-        .await
     }
 
     /// Whether a record of `signer` removes a message. A target that has yet to arrive will come without its text.

@@ -181,7 +181,10 @@ export class TopicHandle extends Handle {
     await this.#writes.change(this.id, { method: "POST", path, isRepeatable: true });
   }
 
-  /** Retracts all messages and values that a node has written. Only that node and the owner may. */
+  /**
+   * Retracts all messages and values that a node has written. Only that node and the owner may.
+   * With `"me"`, it retracts those of all devices of this member.
+   */
   async retractAll(author: string): Promise<void> {
     const path = `${this.#path}/authors/${escapeValue(author)}/retract`;
     await this.#writes.change(this.id, { method: "POST", path, isRepeatable: true });

@@ -94,6 +94,35 @@ fn one_call_removes_a_member_with_all_that_it_wrote() {
     }
 }
 
+/// LGT-21.
+#[test]
+fn a_light_node_retracts_all_that_a_lost_device_of_its_member_wrote() {
+    let keep_two = [("OSIER_LIMITS_REPLAY_ENTRIES", "2")];
+    let club = Club::on(Node::start_with(Folder::new(), &keep_two));
+    let laptop = club.admit();
+    spam(&club, &laptop);
+    let bucket = Folder::new();
+    offload_general(&club.server, &bucket.path());
+    let phone = Node::start();
+    let link = laptop.ok(&["space", "device-link", "club"]);
+    phone.ok(&["space", "join", link.trim(), "--role", "light"]);
+    phone.ok(&["space", "remove-device", "club", &laptop.id()]);
+    publish(&phone, SPAM);
+    wait_until("it shows the topic", || screen(&phone).len() == 50);
+
+    let retract = ["retract", "club", "--author", "me"];
+    assert!(phone.ok(&retract).contains("Retracted 1502 messages"));
+    for node in [&club.server, &club.owner] {
+        wait_until("all but the first message are retracted", || {
+            let export = node.ok(&["export", "general"]);
+            export.contains("first") && !export.contains(SPAM)
+        });
+    }
+    assert!(phone.ok(&retract).contains("no message or value"));
+    assert!(!files_have(&club.owner.stop().path(), SPAM));
+    assert!(phone.state("general")["entries"].as_u64() < Some(3_000));
+}
+
 /// ROS-24, BKT-210.
 #[test]
 fn an_erasure_reaches_what_a_server_has_offloaded() {

@@ -6,7 +6,7 @@ use osier_api::{Entry, MessagePage, MessagesQuery, TimelineMessage, TimelineStat
 
 use crate::{
     error::{ApiError, ApiResult, invalid},
-    extract::{HashParam, NodeParam, Params, TargetParam, TopicParam},
+    extract::{AuthorParam, HashParam, Params, TargetParam, TopicParam},
     limit,
     shared::Shared,
     visible,
@@ -109,15 +109,21 @@ pub(crate) async fn retract(
 }
 
 /// Retracts all messages and values that one author has written so far. Only that author and the topic's owner can.
+///
+/// The author `me` is this node, and in a closed space every device of its member.
 #[utoipa::path(post, path = "/v1/topics/{t}/authors/{node}/retract", tag = "entries",
     responses((status = 201, body = Written)))]
 pub(crate) async fn retract_all(
     State(shared): State<Shared>,
     TopicParam(topic): TopicParam,
-    NodeParam(author): NodeParam,
+    AuthorParam(author): AuthorParam,
 ) -> ApiResult<(StatusCode, Json<Written>)> {
     let _guard = shared.writes.read().await;
-    let hashes = topic.retract_all(author).await?.iter().map(hex).collect();
+    let records = match author {
+        Some(author) => topic.retract_all(author).await?,
+        None => topic.retract_own().await?,
+    };
+    let hashes = records.iter().map(hex).collect();
     Ok((StatusCode::CREATED, Json(Written::Hashes { hashes })))
 }
 

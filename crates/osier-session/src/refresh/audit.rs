@@ -249,6 +249,6 @@ pub(super) fn is_offered_in(hello: &Hello) -> bool {
     hello.token.as_ref().and_then(decode) >= Some(CAPABILITY_AUDIT)
 }
 
-fn digest(held: &[HeldEntry]) -> Digest {
+pub(super) fn digest(held: &[HeldEntry]) -> Digest {
     Digest::of_bytes(&[&encode_canonical(held)])
 }

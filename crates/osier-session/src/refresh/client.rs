@@ -13,6 +13,7 @@ use super::{
     Receipt, RefreshMarker, RefreshOrder, Refreshed,
     audit::{self, Audit},
     inventory::{Difference, Inventory, Matched},
+    listing::ChainPage,
     select::Listed,
     upload::{Answered, Upload},
 };
@@ -37,6 +38,7 @@ pub struct RefreshClient {
     view: Box<dyn View>,
     outbox: Seq,
     screen: ScreenGoal,
+    page: Option<ChainPage>,
     state: State,
     /// The entries received, and those expected.
     progress: (u64, Option<u64>),
@@ -48,6 +50,7 @@ enum State {
     Asked(Box<Inventory>),
     Receiving(Box<Incoming>),
     AwaitingSuccessors(Box<Incoming>),
+    Listing(ChainPage, Box<Auditing>),
     Auditing(Box<Auditing>),
     /// With what to store afterwards, unless this is a delivery.
     Uploading(Upload, Option<Box<Conclusion>>),
@@ -101,6 +104,7 @@ impl RefreshClient {
             config,
             outbox: order.outbox,
             screen: order.screen.clone(),
+            page: order.page,
             state: State::Changing,
             progress: (0, None),
             keys: KeyCache::new(),
@@ -158,6 +162,10 @@ impl RefreshClient {
             (State::AwaitingSuccessors(incoming), Message::Entries(headers)) => {
                 let links = Links::of(headers, self.config.topic)?;
                 self.verify(incoming, Some(&links), now)
+            }
+            (State::Listing(page, mut auditing), Message::Audited(answer)) => {
+                auditing.difference.refreshed.page = Some((page, Some(page.listing(&answer))));
+                Ok(self.audit(auditing, now)?)
             }
             (State::Auditing(mut auditing), Message::Audited(differing)) => {
                 auditing.audit.on_answer(differing)?;
@@ -297,14 +305,21 @@ impl RefreshClient {
             has_skipped: uncached.is_some_and(|uncached| uncached.has_skipped),
             cached_messages,
         };
-        let auditing = Auditing {
+        let can_list = takes_audits && provider.is_complete;
+        let mut auditing = Box::new(Auditing {
             audit,
             marker,
             difference,
             provider,
             omits_store,
-        };
-        Ok(self.audit(Box::new(auditing), now)?)
+        });
+        auditing.difference.refreshed.page = self.page.map(|page| (page, None));
+        if let Some(page) = self.page.filter(|_| can_list) {
+            self.channel.send(Message::Audit(page.question()), now);
+            self.state = State::Listing(page, auditing);
+            return Ok(());
+        }
+        Ok(self.audit(auditing, now)?)
     }
 
     /// Asks the next question, or hands over what the provider lacks.
@@ -531,6 +546,7 @@ impl Session for RefreshClient {
         let is_transferring = matches!(
             self.state,
             State::Receiving(_)
+                | State::Listing(..)
                 | State::Auditing(_)
                 | State::Uploading(..)
                 | State::AwaitingScreen(..)

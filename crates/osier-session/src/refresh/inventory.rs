@@ -180,6 +180,7 @@ impl Inventory {
             is_trimmed: marker.cached.is_some(),
             has_leftovers,
             screen: None,
+            page: None,
             saved_views: Vec::new(),
         };
         Some(Difference {

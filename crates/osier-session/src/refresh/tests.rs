@@ -203,6 +203,7 @@ fn an_honest_refresh_fetches_uploads_and_evicts() {
         sum(&[&own[..1], &theirs[..]].concat())
     );
     let expected = Refreshed {
+        page: None,
         floor: Some(at(141)),
         held: 9,
         lacked: 0,

@@ -10,7 +10,7 @@ mod fallback;
 pub(super) mod refresh;
 
 use osier_policy::{Outcome, no_provider_at};
-use osier_session::{CacheEdit, Demand, Notice, RefuseReason};
+use osier_session::{CacheEdit, ChainPage, Demand, Notice, RefuseReason};
 use osier_status::BehindCause;
 
 use crate::{
@@ -26,11 +26,15 @@ use crate::{
 /// Runs after every event.
 pub(super) fn tend(base: &mut Base, completion: &mut Completion, cx: &mut Context<'_>) {
     let is_settled = base.is_stopping() || completion.is_failed() || completion.is_synced();
+    let can_list = !base.is_stopping() && base.home().is_some();
     let Some(light) = base.mode.light_mut() else {
         return;
     };
     if is_settled {
         light.release_readers(cx);
+    }
+    if !can_list {
+        light.listings.give_up(cx);
     }
     if base.is_stopping() {
         return;
@@ -142,6 +146,19 @@ pub(super) fn raise_demand(
         if !is_whole {
             completion.fall_behind(base, BehindCause::Gap, cx);
         }
+    }
+}
+
+/// The next refresh at this node's home answers it.
+pub(super) fn list_chain(
+    base: &mut Base,
+    command: CommandId,
+    page: ChainPage,
+    cx: &mut Context<'_>,
+) {
+    match base.mode.light_mut() {
+        Some(light) => light.listings.push(command, page),
+        None => cx.reply(command, Ok(Reply::Listed(None))),
     }
 }
 

@@ -3,6 +3,7 @@
 //! A cache can turn into a replica (`LGT-2`), but not back while the topic is open.
 
 mod cache;
+mod listings;
 pub(super) mod outbox;
 pub(super) mod replica;
 mod saved_views;
@@ -19,13 +20,17 @@ use crate::{
     limit,
     output::Reply,
     routes::Side,
-    topic::mode::{cache::Cache, outbox::Outbox, replica::Replica, split::Split, swarm::Swarm},
+    topic::mode::{
+        cache::Cache, listings::Listings, outbox::Outbox, replica::Replica, split::Split,
+        swarm::Swarm,
+    },
 };
 
 #[derive(Debug)]
 pub(crate) struct Light {
     pub(crate) cache: Cache,
     pub(crate) outbox: Outbox,
+    pub(crate) listings: Listings,
     pub(super) swarm: Swarm,
     /// Commands that wait for older entries. The driver's queue limits them.
     readers: Vec<CommandId>,
@@ -49,6 +54,7 @@ impl Light {
         Some(Box::new(Self {
             cache: Cache::new(light, entries, setup.access.clone()),
             outbox: Outbox::default(),
+            listings: Listings::default(),
             swarm: Swarm::new(&setup.heads),
             readers: Vec::new(),
             ending_since: None,
@@ -173,6 +179,7 @@ impl TopicMode {
             return false;
         };
         light.release_readers(cx);
+        light.listings.give_up(cx);
         light.outbox.cancel(cx);
         *self = Self::Replica(Replica::new(is_archive, cx.now, cx.random_u64()));
         true

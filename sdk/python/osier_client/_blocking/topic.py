@@ -133,7 +133,10 @@ class TopicHandle:
         self._transport.writer.write(calls.retract(self.id, hash))
 
     def retract_all(self, author: str) -> None:
-        """Retracts all messages and values that a node has written. Only it and the owner may."""
+        """Retracts all messages and values that a node has written. Only it and the owner may.
+
+        With "me", it retracts those of all devices of this member.
+        """
         self._transport.writer.write(calls.retract_all(self.id, author))
 
     def message(self, hash: str) -> TopicMessage | None:

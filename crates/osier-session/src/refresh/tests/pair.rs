@@ -92,6 +92,7 @@ impl Case {
                 may_write: true,
                 own_record: None,
                 retracts_first: false,
+                page: None,
             },
             version: RequestKind::Refresh.number(),
             records: Vec::new(),

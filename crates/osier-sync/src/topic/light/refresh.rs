@@ -42,7 +42,10 @@ pub(super) fn refresh_if_due(base: &mut Base, completion: &mut Completion, cx: &
     }
     let is_lost = |node: &NodeId| base.peers.get(node).is_none_or(|peer| !peer.is_reached());
     light.cache.forget_lost(provider, is_lost, cx.now);
-    if light.cache.is_refresh_due(cx) && base.peers.has_room_to_ask(provider, cx.now) {
+    let has_listing = light.listings.next_page().is_some() && !base.commits.is_editing_cache();
+    if (light.cache.is_refresh_due(cx) || has_listing)
+        && base.peers.has_room_to_ask(provider, cx.now)
+    {
         sessions::open_quiet(base, completion, provider, cx);
     }
 }
@@ -95,6 +98,9 @@ pub(crate) fn on_refreshed(
         return;
     };
     session.begin_commit();
+    if let Some((page, listing)) = refreshed.page.take() {
+        light.listings.answer(page, listing, cx);
+    }
     light.swarm.set_writers(&refreshed.writers);
     if let Some(granted) = session.granted() {
         light.cache.sources.note_set(node, granted.snapshot.set);

@@ -28,6 +28,7 @@ pub(crate) fn delivery_order(base: &Base, history: &History) -> RefreshOrder {
             .mode
             .light()
             .is_some_and(|light| light.outbox.failed_archive().is_some()),
+        page: None,
     }
 }
 
@@ -38,7 +39,9 @@ pub(super) fn refresh_order(
     provider: NodeId,
     cx: &Context<'_>,
 ) -> Option<Box<RefreshOrder>> {
-    let cache = &base.mode.light()?.cache;
+    let Light {
+        cache, listings, ..
+    } = base.mode.light()?;
     let is_vouched_for = base.peers.values().any(|peer| {
         peer.is_connected()
             && peer
@@ -49,6 +52,9 @@ pub(super) fn refresh_order(
         goal: Some(cache.goal(provider, is_vouched_for, cx)),
         screen: cache.screen_goal(cx.budget),
         starts_over: cache.starts_over(),
+        page: listings
+            .next_page()
+            .filter(|_| base.home() == Some(provider)),
         ..delivery_order(base, history)
     }))
 }
