@@ -87,6 +87,10 @@ pub(crate) enum Row {
     Values,
     /// A new light node shows its first screen in a closed space with many members, and in an open one.
     Newcomer,
+    /// A light node joins a closed space with many topics, and returns to it.
+    LargeSpace,
+    /// Members join, read and write while another floods their server.
+    Flood,
     /// Many light members of an open and of a closed space chat through one server, and see it restart.
     Community,
     /// A timeline adds a page of messages that the node holds.

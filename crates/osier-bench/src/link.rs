@@ -48,12 +48,16 @@ struct Shared {
 impl Link {
     /// `far_node` listens on IPv6.
     pub(crate) fn to(far_node: SocketAddr) -> Result<Self> {
+        Self::with_capacity(far_node, BYTES_PER_SECOND)
+    }
+
+    pub(crate) fn with_capacity(far_node: SocketAddr, bytes_per_second: f64) -> Result<Self> {
         let near = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0))?;
         let far =
             UdpSocket::bind((Ipv6Addr::LOCALHOST, 0)).context("the link needs IPv6 loopback")?;
         let shared = Arc::new(Shared::default());
-        forward(&near, &far, Some(far_node), &shared)?;
-        forward(&far, &near, None, &shared)?;
+        forward(&near, &far, Some(far_node), bytes_per_second, &shared)?;
+        forward(&far, &near, None, bytes_per_second, &shared)?;
         let address = near.local_addr()?;
         Ok(Self { address, shared })
     }
@@ -75,6 +79,7 @@ fn forward(
     from: &UdpSocket,
     to: &UdpSocket,
     far_node: Option<SocketAddr>,
+    bytes_per_second: f64,
     shared: &Arc<Shared>,
 ) -> Result<()> {
     let from = from.try_clone()?;
@@ -95,7 +100,7 @@ fn forward(
             let now = Instant::now();
             if free_at <= now + QUEUED_MAX {
                 free_at =
-                    free_at.max(now) + Duration::from_secs_f64(length as f64 / BYTES_PER_SECOND);
+                    free_at.max(now) + Duration::from_secs_f64(length as f64 / bytes_per_second);
                 let _ = queue.try_send((free_at + ROUND_TRIP / 2, buffer[..length].to_vec()));
             }
         }

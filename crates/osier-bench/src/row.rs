@@ -4,7 +4,9 @@
 mod closed_space;
 pub(crate) mod cold_join;
 mod community;
+mod flood;
 pub(crate) mod idle_topics;
+mod large_space;
 mod many_topics;
 mod newcomer;
 mod open_after_kill;
@@ -54,6 +56,8 @@ impl Row {
             Self::LightSpace => on_all_cores(timeline::light_space(&[50_000], args, report)),
             Self::Values => on_all_cores(values::run(&[10_000, 1_000_000], args, report)),
             Self::Newcomer => on_all_cores(newcomer::run(&[1_000], args, report)),
+            Self::LargeSpace => on_all_cores(large_space::run(args, report)),
+            Self::Flood => on_all_cores(flood::run(args, report)),
             Self::Community => on_all_cores(community::run(&[10, 100, 1_000], args, report)),
             Self::PageBack => on_all_cores(timeline::page_back(&[1_000_000], args, report)),
             Self::LinkJoin => on_all_cores(timeline::link_join(&[200_000], args, report)),

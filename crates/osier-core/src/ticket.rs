@@ -128,6 +128,14 @@ impl TopicKeys {
         ];
         keyed_hash(&self.proof, &parts)
     }
+
+    /// How the ids of all requests to `provider` begin, so that it need not try every topic's key (`SES-203`).
+    #[doc(hidden)]
+    pub fn request_prefix(&self, provider: NodeId) -> [u8; 2] {
+        // A proof hashes more bytes than this, so the two never coincide.
+        let hash = keyed_hash(&self.proof, &[provider.as_bytes()]);
+        [hash[0], hash[1]]
+    }
 }
 
 impl Drop for TopicKeys {

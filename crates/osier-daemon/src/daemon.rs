@@ -1,8 +1,8 @@
 //! Starts the node, its relay and its local API, and stops them in order.
 
-use std::{future::pending, process, sync::Arc};
+use std::{future::pending, process, sync::Arc, time::Instant};
 
-use osier::{Osier, RunFile};
+use osier::{Osier, RunFile, internal::Rest};
 use osier_relay::{Bridge, Server};
 use tokio::task::JoinSet;
 
@@ -54,7 +54,7 @@ impl Daemon {
         if osier.topics()?.is_empty() {
             osier.create_topic(FIRST_TOPIC).await?;
         }
-        for space in osier.spaces()? {
+        for space in osier.spaces()?.iter().filter(|space| !space.is_closed()) {
             space.follow().await?;
         }
         nostr::gated_kinds::save(&config)?;
@@ -102,7 +102,9 @@ impl Daemon {
         let follower = Arc::clone(&running);
         tasks.spawn(async move {
             while topic_changes.changed().await.is_ok() {
+                let begun = Instant::now();
                 follower.follow_names();
+                Rest::after(begun.elapsed()).end().await;
             }
         });
         Ok(Self {

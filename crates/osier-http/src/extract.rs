@@ -25,7 +25,9 @@ impl<S: AsRef<Osier> + Sync> FromRequestParts<S> for TopicParam {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, state: &S) -> ApiResult<Self> {
-        resolve::topic(state.as_ref(), &segment(parts, "t").await?).map(Self)
+        let named = segment(parts, "t").await?;
+        state.as_ref().join_listed(Some(&named)).await;
+        resolve::topic(state.as_ref(), &named).map(Self)
     }
 }
 

@@ -14,6 +14,9 @@ use crate::{
     term::Term,
 };
 
+/// The shortest start of an id by which commands take a topic.
+const ID_DIGITS_MIN: usize = 4;
+
 /// The cut that keeps all that this node holds of a device in a topic.
 pub(crate) type CutOf<'a> = &'a dyn Fn(TopicId, NodeId) -> Cut;
 
@@ -55,12 +58,22 @@ impl Sequencer<'_> {
 
     fn require_distinct_name(&self, change: &Change) -> Result<(), Refusal> {
         let (name, renamed) = match change {
-            Change::CreateTopic(topic) => (Appearance::of(&topic.name), None),
-            Change::RenameTopic { topic, name } => (Appearance::of(name), Some(topic)),
+            Change::CreateTopic(topic) => (&topic.name, None),
+            Change::RenameTopic { topic, name } => (name, Some(topic)),
             _ => return Ok(()),
         };
-        let mut topics = self.log.roster().topics().iter();
-        if topics.any(|(id, topic)| Some(id) != renamed && name.is_like(&topic.name)) {
+        let appearance = Appearance::of(name);
+        // People name a topic by the start of its id too, and a name would go first.
+        let digits = name.trim().to_lowercase();
+        let starts =
+            |id: &TopicId| digits.len() >= ID_DIGITS_MIN && id.to_string().starts_with(&digits);
+        let mut others = self
+            .log
+            .roster()
+            .topics()
+            .iter()
+            .filter(|(id, _)| Some(*id) != renamed);
+        if others.any(|(id, topic)| appearance.is_like(&topic.name) || starts(id)) {
             return Err(Refusal::NameUsed);
         }
         Ok(())

@@ -131,6 +131,9 @@ fn apply<'b>(
     }
     for id in erased.iter().filter(|id| authors[id].access_changed) {
         screen::remove_author(topic, *id)?;
+        if decision.revoked.contains_key(id) {
+            retraction::mark_unscrubbed(topic)?;
+        }
         for entry in quarantine::entries(topic.tables, topic.no, *id)? {
             quarantine::remove(topic.tables, topic.no, &entry)?;
             retraction::mark_unscrubbed(topic)?;

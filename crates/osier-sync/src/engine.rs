@@ -1,13 +1,13 @@
 //! Owns the topics and their timers, and routes each [`Input`] to its topic.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use osier_core::{
     Checkpoint, Completeness, Instant, KeyCache, NodeId, NodeSecret, RunSnapshot, Signed,
     Timestamp, TopicId,
 };
 use osier_policy::Archived;
-use osier_session::{FailureReason, RefuseReason, RequestKind};
+use osier_session::{FailureReason, Hello, RefuseReason, RequestKind, find_topic};
 use osier_status::{CommandError, CompletionDetail, TopicState};
 use rand_chacha::ChaCha20Rng;
 use rand_core::{Rng, SeedableRng};
@@ -57,6 +57,8 @@ pub struct Engine {
     random: ChaCha20Rng,
     keys: KeyCache,
     topics: BTreeMap<TopicId, Box<Topic>>,
+    /// The topics by how the ids of requests for them begin.
+    by_prefix: BTreeSet<([u8; 2], TopicId)>,
     /// The closed spaces, by their control topic.
     spaces: BTreeMap<TopicId, Box<Space>>,
     /// Local writes that were still being committed when their topic closed.
@@ -88,6 +90,7 @@ impl Engine {
             random: ChaCha20Rng::from_seed(config.seed),
             keys: KeyCache::new(),
             topics: BTreeMap::new(),
+            by_prefix: BTreeSet::new(),
             spaces: BTreeMap::new(),
             orphaned: BTreeMap::new(),
             routes: Routes::default(),
@@ -342,10 +345,7 @@ impl Engine {
                 binding,
                 hello,
                 ..
-            } => {
-                let keys = self.topics.values().map(|topic| topic.keys());
-                osier_session::find_topic(hello, *peer, self.me, binding, keys)?
-            }
+            } => self.requested_topic(hello, *peer, binding)?,
             Input::Open(_)
             | Input::PeerLost { .. }
             | Input::Replaced { .. }
@@ -355,6 +355,24 @@ impl Engine {
             | Input::Tick => return None,
         };
         self.topics.contains_key(&topic).then_some(topic)
+    }
+
+    /// Earlier releases send no prefix. An outsider's request always takes the time for all topics.
+    fn requested_topic(
+        &self,
+        hello: &Hello,
+        client: NodeId,
+        binding: &[u8; 32],
+    ) -> Option<TopicId> {
+        let prefix = *hello.request.as_bytes().first_chunk()?;
+        let [first, last] = [0, u8::MAX].map(|byte| (prefix, TopicId::from_bytes([byte; 32])));
+        let likely = self
+            .by_prefix
+            .range(first..=last)
+            .map(|(_, id)| self.topics[id].keys());
+        let all = self.topics.values().map(|topic| topic.keys());
+        find_topic(hello, client, self.me, binding, likely)
+            .or_else(|| find_topic(hello, client, self.me, binding, all))
     }
 
     /// Answers an input whose topic is not open, so that its sender does not wait forever.
@@ -404,6 +422,8 @@ impl Engine {
             setup.roster = space.log().cloned();
         }
         let topic = Topic::new(setup, self.me, self.is_evictable, now, &mut self.random);
+        self.by_prefix
+            .insert((topic.keys().request_prefix(self.me), id));
         self.topics.insert(id, Box::new(topic));
         self.dispatch(id, TopicEvent::Start, now);
         if let Some(controlled) = controlled {
@@ -427,6 +447,8 @@ impl Engine {
         let Some(mut topic) = self.topics.remove(&id) else {
             return;
         };
+        self.by_prefix
+            .remove(&(topic.keys().request_prefix(self.me), id));
         if let Some(space) = topic.closed_space() {
             self.tell_space(space, SpaceEvent::TopicClosed(id), now);
         }

@@ -416,7 +416,7 @@ const _: () = assert!(SUPERSEDED_RETRY_MAX_MS < NO_PROVIDER_AFTER.as_millis());
 /// Doubles with each session that leaves the entry pending.
 pub const PENDING_ASKED_AFTER: Duration = Duration::from_millis(1_500);
 
-/// The same without a timeline, and the end of that doubling.
+/// The first wait without a timeline, and the end of that doubling.
 pub const PENDING_ASKED_EVERY: Duration = PERIODIC_MIN;
 
 /// The latest own entries that are looked for among an archive's tips. Earlier ones need a session,

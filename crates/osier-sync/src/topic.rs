@@ -468,7 +468,13 @@ impl Topic {
                 let report = reports
                     .into_iter()
                     .find(|report| report.topic == self.base.id());
-                if self.base.commits.end_refusal(&pending.links) {
+                // The refused entries may be among those that have gone, and are never offered again then.
+                let has_made_room = report
+                    .as_ref()
+                    .is_some_and(|report| !report.removed.is_empty());
+                if self.base.commits.end_refusal(&pending.links)
+                    || has_made_room && self.base.commits.forget_refusal()
+                {
                     self.base.facts_changed.set();
                 }
                 self.on_committed(*pending, report, cx);

@@ -18,5 +18,6 @@ pub use crate::{
     leftover::LastCopies,
     light::{JoinRole, JoinRoleTextInvalid},
     resolve::FIRST_TOPIC,
+    rest::Rest,
     space::RosterAccess,
 };

@@ -139,6 +139,7 @@ mod relay;
 mod replay;
 mod reply;
 mod resolve;
+mod rest;
 mod retract;
 mod space;
 mod stream;

@@ -9,6 +9,9 @@ use crate::{error::Result, node::Osier, page};
 /// The topic that the command `osier` creates at a node's first start.
 pub const FIRST_TOPIC: &str = "lobby";
 
+/// Of the short form of an id.
+const PRINTED_DIGITS: usize = 8;
+
 /// What a topic can be named by.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[doc(hidden)]
@@ -52,9 +55,14 @@ impl TopicLabel {
         let id = named.parse::<TopicId>().ok();
         let digits = named.to_lowercase();
         let loose = loosely(named);
+        // Somebody else may have chosen a name in order to get what is meant for that id.
+        let may_be_printed_id =
+            digits.len() >= PRINTED_DIGITS && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let is_printed_id =
+            |label: &Self| may_be_printed_id && label.id.to_string().starts_with(&digits);
         let rules: [&dyn Fn(&&Self) -> bool; 6] = [
             &|label| Some(label.id) == id,
-            &|label| label.name == named && !label.yields,
+            &|label| label.name == named && !label.yields || is_printed_id(label),
             &|label| label.name == named,
             &|label| digits.len() >= digits_min && label.id.to_string().starts_with(&digits),
             &|label| !label.yields && loosely(&label.name) == loose,
@@ -69,6 +77,11 @@ impl TopicLabel {
             }
         }
         Err(Unresolved::Unknown)
+    }
+
+    /// Whether some rule of [`TopicLabel::resolve`] could take `named` for this topic.
+    pub(crate) fn may_mean(named: &str, id: TopicId, name: &str) -> bool {
+        loosely(name) == loosely(named) || id.to_string().starts_with(&loosely(named))
     }
 }
 
@@ -240,6 +253,17 @@ mod tests {
         assert_eq!(resolve("fff"), Err(Unresolved::Unknown));
         let both = vec![&topics[0], &topics[1]];
         assert_eq!(resolve("abcd"), Err(Unresolved::Ambiguous(both)));
+    }
+
+    #[test]
+    fn a_name_does_not_capture_the_printed_id_of_another_topic() {
+        let mut topics = topics();
+        topics[2].name = topics[0].id.short();
+        let both = vec![&topics[0], &topics[2]];
+        assert_eq!(
+            TopicLabel::resolve(&topics, &topics[2].name, 4),
+            Err(Unresolved::Ambiguous(both))
+        );
     }
 
     #[test]

@@ -146,7 +146,7 @@ impl Space {
         limit: u32,
     ) -> Result<Vec<(Topic, Unread)>> {
         let mut counted = Vec::new();
-        for topics in self.joined_topics()?.chunks(TOPICS_AT_ONCE) {
+        for topics in self.all_topics().await?.chunks(TOPICS_AT_ONCE) {
             let mut counting = Vec::new();
             for topic in topics {
                 let since = match marks.get(&topic.id()) {

@@ -377,8 +377,10 @@ export class SpaceHandle extends Handle {
 
   /** Takes over the list, once the node has joined the topics that are new in it. */
   async #adopt(status: SpaceStatus): Promise<void> {
+    // A node that sends a `code` joins a closed topic as soon as a call names it.
+    const awaited = this.#isClosedSpace && status.code ? [] : status.topics;
     const deadline = Date.now() + JOIN_WAIT_MS;
-    for (const { id } of status.topics) {
+    for (const { id } of awaited) {
       if (this.#topics.has(id)) continue;
       while (Date.now() < deadline && !(await isJoined(this.#transport, id))) await sleep(POLL_MS);
     }

@@ -213,6 +213,10 @@ fn an_operator_lists_limits_and_withdraws_tokens() {
     wait_until("the server says why it refuses", || {
         server.ok(&["status", "talk"]).contains("limit-token")
     });
+    let _open = owner.request("/v1/topics/talk/timeline");
+    wait_until("the writer is told", || {
+        owner.ok(&["status", "talk"]).contains("does not take them")
+    });
     assert_eq!(server.state("talk")["entries"], 0);
     server.ok(&["space", "limit-token", &id[..8], "--none"]);
     let other = Club::on(server);
@@ -232,6 +236,20 @@ fn an_operator_lists_limits_and_withdraws_tokens() {
     );
     assert!(error.contains("withdrawn"), "{error}");
     owner.ok(&["space", "invite", "mine"]);
+}
+
+/// ROS-20.
+#[test]
+fn a_new_name_cannot_be_the_start_of_another_topics_id() {
+    let club = Club::found();
+    let id = club.owner.state("general")["id"]
+        .as_str()
+        .unwrap()
+        .to_uppercase();
+    for digits in [4, 8] {
+        let error = refusal(&club.owner, &["space", "topic", "club", &id[..digits]]);
+        assert!(error.contains("looks like it"), "{error}");
+    }
 }
 
 /// CLO-2.

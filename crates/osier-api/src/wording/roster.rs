@@ -16,7 +16,7 @@ pub(crate) const fn trouble(membership: Membership, halt: Option<Halt>) -> Optio
     match (membership, halt) {
         (Membership::Removed, _) => Some(
             "This device is no longer in the space. It keeps what it has, and gets nothing new. \
-             To come back, it needs a new invite for one person, or a link of its member. That also delivers its messages and retractions that the server lacks. If a lost server has removed it, the owner can also lift that suspension.",
+             Unless it was removed with all that it wrote, it can come back with a new invite for one person, or a link of its member. That also delivers its messages and retractions that the server lacks. If a lost server has removed it, the owner can also lift that suspension.",
         ),
         (_, Some(Halt::Forked)) => Some(
             "Nothing can be written: the server has signed two versions of the roster, as after a rollback. \

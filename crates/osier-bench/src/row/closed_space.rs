@@ -64,10 +64,15 @@ impl ClosedSpace {
 
     /// The invite, with only this address of the server.
     pub(super) fn invite_through(&self, server: NodeId, address: &str) -> Result<SpaceLink> {
-        let bare = self.invite.ticket().clone().without_addresses();
-        let ticket = bare.with_address(server, address);
-        Ok(self.invite.clone().with_addresses_of(&ticket)?)
+        link_through(&self.invite, server, address)
     }
+}
+
+pub(super) fn link_through(link: &SpaceLink, server: NodeId, address: &str) -> Result<SpaceLink> {
+    let bare = link.ticket().clone().without_addresses();
+    Ok(link
+        .clone()
+        .with_addresses_of(&bare.with_address(server, address))?)
 }
 
 /// Appends the records that the server would have written for each join.

@@ -1,17 +1,23 @@
 //! Resolves the topic names in the relay settings, for the relay and for `osier nostr`.
 
+use std::collections::BTreeSet;
+
 /// As the default of `relay.topic`, it is allowed not to exist.
 pub use osier::internal::FIRST_TOPIC;
-use osier::{Osier, TopicId, TopicLabel, Unresolved};
+use osier::{Osier, Space, Topic, TopicId, TopicLabel, Unresolved};
 
 /// The topics that can receive events: all except the control topics of spaces, and the topics of closed ones.
 pub(crate) fn candidates(osier: &Osier) -> osier::Result<Vec<TopicLabel>> {
     let mut topics = osier.topic_labels()?;
-    let spaces = osier.spaces()?;
-    topics.retain(|topic| spaces.iter().all(|space| space.id() != topic.id));
-    for closed in osier.topics()?.iter().filter(|topic| topic.is_closed()) {
-        topics.retain(|topic| topic.id != closed.id());
-    }
+    let mut unfit: BTreeSet<TopicId> = osier.spaces()?.iter().map(Space::id).collect();
+    unfit.extend(
+        osier
+            .topics()?
+            .iter()
+            .filter(|topic| topic.is_closed())
+            .map(Topic::id),
+    );
+    topics.retain(|topic| !unfit.contains(&topic.id));
     Ok(topics)
 }
 

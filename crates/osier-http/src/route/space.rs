@@ -81,8 +81,8 @@ pub(crate) async fn add(
             return Err(ApiError::bad("a space is either made or joined", hint));
         }
     };
-    // If offline, the next `osier run` follows it.
-    if shared.osier.is_running() {
+    // If offline, the next `osier run` follows it. A node follows its closed spaces by itself.
+    if shared.osier.is_running() && !space.is_closed() {
         space.follow().await?;
     }
     let mut described = osier_api::Space::read(&space).await?;
@@ -162,10 +162,7 @@ async fn join(shared: &Shared, ticket: &str, add: &AddSpace) -> ApiResult<Space>
     Ok(match link {
         Some(link) => {
             let joined = osier.join_link_with(&link, options).await;
-            let space = joined.map_err(join_error)?;
-            // The caller's next request may name any of its topics.
-            space.follow_roster().await?;
-            space
+            joined.map_err(join_error)?
         }
         None => osier.join_space_with(&ticket, options).await?,
     })

@@ -19,6 +19,7 @@ use crate::{
 #[utoipa::path(get, path = "/v1/topics", tag = "topics",
     responses((status = 200, body = Topics)))]
 pub(crate) async fn list(State(shared): State<Shared>) -> ApiResult<Json<Topics>> {
+    shared.osier.join_listed(None).await;
     let topics = shared.topics().await?;
     Ok(Json(Topics { topics }))
 }

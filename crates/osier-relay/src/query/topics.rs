@@ -6,11 +6,12 @@ use std::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use osier::{
     Coverage, Fault, Lsn, NodeId, Osier, Role, SyncEvent, Synced, Topic, TopicId, TopicPhase,
+    internal::Rest,
 };
 use osier_nostr::{groups::Groups, nip::nip17::Gate};
 use osier_nostr_db::EventIndex;
@@ -273,9 +274,10 @@ impl TopicWatcher {
 
     pub(crate) async fn run(mut self) {
         let mut current = true;
+        let mut rest = Rest::after(Duration::ZERO);
         loop {
             tokio::select! {
-                changed = self.changes.changed() => {
+                changed = async { rest.end().await; self.changes.changed().await } => {
                     if changed.is_err() {
                         return;
                     }
@@ -285,7 +287,9 @@ impl TopicWatcher {
                 () = tokio::time::sleep(RETRY_DELAY), if !current => {}
                 () = self.completion.until_suspended() => self.start_over().await,
             }
+            let begun = Instant::now();
             let refreshed = self.refresh(Start::Beginning).await;
+            rest = Rest::after(begun.elapsed());
             if let Err(error) = &refreshed {
                 // Until a retry succeeds, nothing is complete and live events are delayed.
                 tracing::error!(%error, "cannot read the node's topics");
@@ -312,7 +316,7 @@ impl TopicWatcher {
         if let Some(served) = &self.served {
             topics.retain(|topic| served.contains(&topic.id()));
         }
-        let ids: Vec<TopicId> = topics.iter().map(Topic::id).collect();
+        let ids: BTreeSet<TopicId> = topics.iter().map(Topic::id).collect();
         self.forget(|id| !ids.contains(id));
         for topic in topics {
             // Following thousands of topics must not look like a suspension.

@@ -10,6 +10,7 @@ pub(super) mod evidence;
 pub(super) mod link;
 pub(super) mod peer;
 pub(super) mod session;
+mod uptake;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

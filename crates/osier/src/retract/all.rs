@@ -69,7 +69,7 @@ impl Topic {
         if let Some(space) = self.as_space()? {
             // The control topic of a closed space has no entries.
             topics.retain(|_| !space.is_closed());
-            topics.extend(space.joined_topics()?);
+            topics.extend(space.all_topics().await?);
             topics.retain(|topic| topic.is_owned() || is_own);
         }
         // All are searched first, so that the call is refused as a whole.
@@ -168,7 +168,9 @@ impl Chain {
                 continue;
             };
             chain.held.insert(entry.hash());
-            chain.retracted.extend(Retraction::of(&entry).map(|record| record.target()));
+            chain
+                .retracted
+                .extend(Retraction::of(&entry).map(|record| record.target()));
             chain.positions.insert(entry.header().seq());
             let has_content = entry.header().kind() == Kind::APPLICATION
                 || is_value(&entry) && !Thread::is_pointer(&entry);

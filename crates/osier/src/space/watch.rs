@@ -139,10 +139,19 @@ pub struct SpaceWatch {
     observed: Observed,
     /// Whether `observed` may differ from what was reported. A message does not change it.
     is_report_due: bool,
+    states: States,
     reported: Option<SpaceState>,
     completion: SpaceCompletion,
     waiting: Option<SpaceEvent>,
     broken: bool,
+}
+
+/// Which states a watch reports. Each takes time for every topic.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum States {
+    All,
+    /// None while further changes wait.
+    Latest,
 }
 
 impl Space {
@@ -180,6 +189,7 @@ impl SpaceWatch {
             skipped: BTreeSet::new(),
             observed: Observed::default(),
             is_report_due: true,
+            states: States::All,
             reported: None,
             completion: Observed::default().completion(space),
             waiting: None,
@@ -256,7 +266,8 @@ impl SpaceWatch {
         if let Some(event) = self.waiting.take() {
             return Some(event);
         }
-        if !std::mem::take(&mut self.is_report_due) {
+        let is_outdated = self.states == States::Latest && !self.changes.is_empty();
+        if is_outdated || !std::mem::take(&mut self.is_report_due) {
             return None;
         }
         let state = self.observed.state(&self.space);
@@ -293,6 +304,7 @@ impl SpaceWatch {
             .problems
             .health("space", Some(space.id()), "");
         loop {
+            self.states = States::Latest;
             let why = match AssertUnwindSafe(self.next()).catch_unwind().await {
                 Ok(None) => return health.succeed(),
                 Ok(Some(SpaceEvent::Broken(error))) => match error.hint() {

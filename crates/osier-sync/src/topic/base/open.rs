@@ -55,7 +55,9 @@ impl Base {
     ) -> SessionKey {
         let key = cx.next_session(provider, Side::of(&request));
         // A random id is never reused, so no old marker can answer this request (`SES-202`).
-        let id = RequestId::from_bytes(cx.random_bytes());
+        let mut id: [u8; RequestId::BYTES] = cx.random_bytes();
+        id[..2].copy_from_slice(&self.keys().request_prefix(provider));
+        let id = RequestId::from_bytes(id);
         if !self.authority.may_send(provider, &request) {
             self.denied.push_back(key);
             return key;

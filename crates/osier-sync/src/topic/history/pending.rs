@@ -80,6 +80,10 @@ impl History {
         self.archived(base).pending(last)
     }
 
+    pub(crate) fn first_pending(&self, base: &Base) -> Option<Seq> {
+        (self.pending_entries(base) > 0).then(|| self.archived(base).first_pending(Seq::FIRST))
+    }
+
     fn archives_own_entries(&self, base: &Base) -> bool {
         let keeps_all = base.role() != Role::Replay || base.acts_as_archive();
         keeps_all
@@ -358,9 +362,10 @@ impl History {
     }
 }
 
-/// Only an open timeline shows each entry's fate, so only then is a prompt answer worth it.
+/// Only an open timeline shows each entry's fate, so only then is a prompt first answer worth it. The next ones show
+/// whether the archive refuses it.
 fn delay(base: &Base, wait: Wait) -> Duration {
-    if !base.screens().is_any_open() {
+    if wait.attempts == 0 && !base.screens().is_any_open() {
         return limit::PENDING_ASKED_EVERY;
     }
     let doubled = limit::PENDING_ASKED_AFTER.times(1 << wait.attempts.min(8));

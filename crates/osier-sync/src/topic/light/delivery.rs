@@ -104,12 +104,6 @@ pub(crate) fn on_delivery_event(
     }
 }
 
-/// The archive that has no room for the pending entries, or does not count them.
-pub(crate) fn refused_by(base: &Base, history: &History) -> Option<NodeId> {
-    let archive = base.mode.light()?.outbox.refused_by()?;
-    (history.pending_entries(base) > 0).then_some(archive)
-}
-
 /// Handles a receipt, of a delivery or a refresh.
 pub(crate) fn on_archived(base: &mut Base, history: &mut History, node: NodeId, positions: &[Seq]) {
     if base.confirms_entries(node) {

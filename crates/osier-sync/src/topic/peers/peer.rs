@@ -7,6 +7,7 @@ use osier_policy::{Backoff, Heard, Outcome, Phase, RefuseReason};
 use osier_session::{Gossip, GossipMessage};
 use osier_status::ProviderOutcome;
 
+use super::uptake::Uptake;
 use crate::{
     limit::EPHEMERAL_RECEIVED,
     proof::Drained,
@@ -63,6 +64,7 @@ pub(crate) struct Peer {
     /// The earliest time for the next session.
     pub(super) retry_at: Option<Instant>,
     pub(crate) comparison: Comparison,
+    pub(crate) uptake: Uptake,
     /// Rate limiter for its ephemeral items.
     pub(super) ephemeral: TokenBucket,
     /// The last sign of life, which decides eviction order.
@@ -94,6 +96,7 @@ impl Peer {
             overload_backoff: Backoff::default(),
             retry_at: None,
             comparison: Comparison::new(now),
+            uptake: Uptake::default(),
             ephemeral: TokenBucket::default(),
             heard: now,
         }

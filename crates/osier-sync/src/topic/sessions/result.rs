@@ -309,6 +309,13 @@ fn drained(
 ) {
     if base.mode.compares() {
         note_replica(base, &mut completion.history, node, session, &evidence, cx);
+        let first_pending = completion
+            .history
+            .first_pending(base)
+            .filter(|_| base.confirms_entries(node));
+        base.peer_mut(node, cx.now)
+            .uptake
+            .note(first_pending, cx.now);
     } else if !follow::follow_refresh(base, node, session, cx) {
         let failure = ClientEnd::Fault(Violation::CheckpointsForm.into());
         return fail_provider(base, completion, node, failure.into(), cx);

@@ -7,7 +7,7 @@ use osier_status::{CompletionDetail, NextStep};
 use crate::{
     engine::Now,
     topic::{
-        base::Base, completion::Completion, history::History, light::delivery, peers::peer::Peer,
+        base::Base, completion::Completion, history::History, peers::peer::Peer,
         subscribers::Subscribers,
     },
 };
@@ -49,12 +49,24 @@ pub(crate) fn detail(
     }
     detail.has_duplicate = completion.history.has_duplicate(now.at);
     detail.pending_entries = completion.history.pending_entries(base);
-    detail.refused_by = delivery::refused_by(base, &completion.history);
+    detail.refused_by = refused_by(base, completion);
     detail.light_members = subscribers.members();
     detail.refusal = base.commits.lack_of_room().map(str::to_owned);
     detail.clock_error_ms = base.clock.clock_error_ms(&base.authority, base.me, now);
     detail.next_step = next_step(base, completion);
     detail
+}
+
+/// The archive that has no room for the pending entries, or does not count them.
+fn refused_by(base: &Base, completion: &Completion) -> Option<NodeId> {
+    let first_pending = completion.history.first_pending(base)?;
+    match base.mode.light() {
+        Some(light) => light.outbox.refused_by(),
+        None => base
+            .peers
+            .matching(|_, peer| peer.is_connected() && peer.uptake.refuses(first_pending))
+            .pop(),
+    }
 }
 
 fn next_step(base: &Base, completion: &Completion) -> Option<NextStep> {

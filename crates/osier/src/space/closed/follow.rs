@@ -6,11 +6,15 @@ use std::{
     time::Duration,
 };
 
-use osier_core::TopicId;
+use osier_core::{RecordHash, TopicId};
+use osier_roster::Log;
 use osier_runtime::{Rosters, uses_relays};
 use tokio::sync::watch;
 
-use crate::{Error, Osier, Result, Space, leftover::Kept, node::Inner, topic::with_addresses};
+use crate::{
+    Error, Osier, Result, Space, Topic, TopicLabel, leftover::Kept, node::Inner,
+    topic::with_addresses,
+};
 
 /// The wait after a topic could not be joined, as on a full disk.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
@@ -29,6 +33,42 @@ impl Osier {
             osier_task::spawn(super::hosting::serve(Arc::downgrade(&self.inner), asks));
         }
     }
+
+    /// Joins now what the closed spaces list under a name or id, or all that they list. A join leaves that to the
+    /// background, so that a first screen does not wait for the other topics. A failure is among [`Osier::problems`].
+    #[doc(hidden)]
+    pub async fn join_listed(&self, named: Option<&str>) {
+        let Some(node) = self.inner.running() else {
+            return;
+        };
+        let rosters = node.rosters().borrow().clone();
+        for (space, log) in rosters {
+            if self.inner.spaces.followed.lock().get(&space) == Some(&self.state_in(&log, space)) {
+                continue;
+            }
+            for (id, topic) in log.roster().topics() {
+                let is_wanted =
+                    named.is_none_or(|named| TopicLabel::may_mean(named, *id, &topic.name));
+                if is_wanted && log.roster().lists_reader(*id, self.id()) {
+                    let _ = self.join_sibling(space, *id, &topic.name).await;
+                }
+            }
+        }
+    }
+
+    async fn join_sibling(&self, space: TopicId, id: TopicId, name: &str) -> Result<Topic> {
+        let space = self.space(space)?;
+        let listed = space.control.ticket.sibling(id, name)?.without_addresses();
+        space.join_listed(&listed).await
+    }
+
+    /// What decides which topics this node has of a space.
+    fn state_in(&self, log: &Log, space: TopicId) -> (RecordHash, bool) {
+        (
+            log.roster().last_decision(),
+            log.roster().lists_reader(space, self.id()),
+        )
+    }
 }
 
 async fn follow_all(node: Weak<Inner>, mut rosters: watch::Receiver<Rosters>) {
@@ -43,8 +83,7 @@ async fn follow_all(node: Weak<Inner>, mut rosters: watch::Receiver<Rosters>) {
             .retain(|space, _| present.contains_key(space));
         let mut has_failed = false;
         for (id, log) in present {
-            let roster = log.roster();
-            let state = (roster.last_decision(), roster.lists_reader(id, node.id()));
+            let state = node.state_in(&log, id);
             if followed.lock().get(&id) == Some(&state) {
                 continue;
             }
@@ -73,8 +112,7 @@ async fn follow_all(node: Weak<Inner>, mut rosters: watch::Receiver<Rosters>) {
 
 impl Space {
     /// Joins the topics that this node reads, gives them their present names, and deletes those that are erased.
-    #[doc(hidden)]
-    pub async fn follow_roster(&self) -> Result<()> {
+    pub(crate) async fn follow_roster(&self) -> Result<()> {
         let inner = &self.node.inner;
         let record = inner
             .store()?
@@ -86,15 +124,25 @@ impl Space {
             let ticket = with_addresses(bare, &self.control.listed_archives()?);
             node.adopt_relays(&ticket, uses_relays(&record)).await;
         }
-        for listed in self.listed()? {
-            self.join_listed(&listed).await?;
-        }
+        self.all_topics().await?;
         let log = self.control.roster_log()?;
         let erased: Vec<TopicId> = log.iter().flat_map(|log| log.erased_topics()).collect();
         for topic in erased {
             self.delete_locally(topic).await?;
         }
         Ok(())
+    }
+
+    /// Like [`Space::joined_topics`], but does not leave those of a closed space to the background.
+    pub(crate) async fn all_topics(&self) -> Result<Vec<Topic>> {
+        if !self.is_closed() {
+            return self.joined_topics();
+        }
+        let mut topics = Vec::new();
+        for listed in self.listed()? {
+            topics.push(self.join_listed(&listed).await?);
+        }
+        Ok(topics)
     }
 
     /// The bucket's copy goes first, because only the topic's record says where it is (`ROS-24`).
