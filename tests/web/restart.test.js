@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { Archive } from "./support/archive.js";
 import { chromiumOnly, expectViolations, visitor } from "./support/browser.js";
 import { MODULE, WebServer, WORKER } from "./support/server.js";
-import { blankTab, joinedTab, publish, site, site, untilProven } from "./support/site.js";
+import { blankTab, joinedTab, publish, site, untilProven } from "./support/site.js";
 import { LIMIT, until } from "./support/wait.js";
 
 /** @type {Record<string, (web: WebServer) => void>} */
@@ -17,7 +17,10 @@ const MISHAPS = {
     web.remove(MODULE);
   },
   "a deployment has put another version in their place": (web) => {
-    web.replace("/osier/dist/browser/build.js", 'export const BUILD = "another", RELEASE = "0.4.0";');
+    web.replace(
+      "/osier/dist/browser/build.js",
+      'export const BUILD = "another", RELEASE = "0.4.0";',
+    );
     web.replace(
       "/osier/wasm/osier_web.js",
       "export default () => Promise.reject(new Error('wrong bindings')); export class WebNode {}",

@@ -97,7 +97,10 @@ test("a newer tab takes the node over, and the older ones go on", LIMIT, async (
   const web = await WebServer.of(t);
   const browser = await visitor(t);
   const build = "/osier/dist/browser/build.js";
-  web.replace(build, `${site.files.get(build).plain}`.replace(/RELEASE = .*/, 'RELEASE = "0.3.0";'));
+  web.replace(
+    build,
+    `${site.files.get(build).plain}`.replace(/RELEASE = .*/, 'RELEASE = "0.3.0";'),
+  );
   const older = [];
   for (const _ of [1, 2]) older.push(await joinedTab(browser, archive.ticket, web.origin));
   web.rules.delete(build);

@@ -51,7 +51,8 @@ async function askToJoin(node, offered) {
     // A ticket has no preview, and the join says what is wrong with anything else.
     const preview = await node.previewLink(link).catch(() => undefined);
     if (link !== chosen()) return;
-    find("h3", HTMLElement, form).textContent = `Join ${preview ? `“${preview.name}”` : "this chat"}?`;
+    find("h3", HTMLElement, form).textContent =
+      `Join ${preview ? `“${preview.name}”` : "this chat"}?`;
     find("#effect", HTMLElement).textContent = preview?.text ?? "";
   };
   pasted.value = offered;
