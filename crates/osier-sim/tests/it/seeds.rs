@@ -18,7 +18,8 @@ fn the_seeds_that_once_failed_pass() {
         erasures: 0,
         ..Knobs::draw(seed)
     };
-    let (failures, _) = run(seeds.into_iter().map(|seed| (seed, as_drawn_then(seed))));
+    let earlier = seeds.into_iter().map(|seed| (seed, as_drawn_then(seed)));
+    let (failures, _) = run(earlier.chain([(196_449, Knobs::draw(196_449))]));
     assert!(failures.is_empty(), "{failures:#?}");
 }
 

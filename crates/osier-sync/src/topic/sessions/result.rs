@@ -200,7 +200,18 @@ fn conclude(
 ) -> Option<DegradedReason> {
     let now = cx.now;
     let random = cx.random_u64();
+    let is_archive = base.authority.is_archive(node);
     let peer = base.peer_mut(node, now);
+    // Gossip shows that it is back, however long the outage before has made the backoff.
+    let is_back =
+        is_archive && peer.neighbor() && session.and_then(OutboundSession::granted).is_none();
+    let hasten = |at: Instant, cx: &mut Context<'_>| {
+        if is_back {
+            at.min(cx.after_jittered(REDIAL_FOR_NEIGHBOR))
+        } else {
+            at
+        }
+    };
     let link = peer.link();
     let is_connected = peer.is_connected();
     let mut backoff = |pacing| Some(peer.back_off(Setback::Unanswered, now, pacing, random));
@@ -211,14 +222,7 @@ fn conclude(
         }
         SessionResult::Lost(cause) => {
             let down = SessionLink::Down { reported: true };
-            let mut retry_at = backoff(None);
-            // Gossip shows that it is back, however long the outage before has made the backoff.
-            if peer.neighbor()
-                && session.and_then(OutboundSession::granted).is_none()
-                && base.authority.is_archive(node)
-            {
-                retry_at = retry_at.min(Some(cx.after_jittered(REDIAL_FOR_NEIGHBOR)));
-            }
+            let retry_at = backoff(None).map(|at| hasten(at, cx));
             links::update_link(
                 base,
                 &mut completion.history,
@@ -239,7 +243,11 @@ fn conclude(
                 .and_then(OutboundSession::granted)
                 .map_or(Phase::Hello, |_| Phase::Sending);
             let degraded = DegradedReason::Timeout;
-            (Outcome::Silent { phase }, Some(degraded), backoff(None))
+            (
+                Outcome::Silent { phase },
+                Some(degraded),
+                backoff(None).map(|at| hasten(at, cx)),
+            )
         }
         // A refusal without a delay is final (`POL-219`).
         SessionResult::Refused(reason, 0, degraded) => {
