@@ -46,7 +46,7 @@ impl Sequencer<'_> {
         self.require_office()?;
         let roster = self.log.roster();
         let cuts = cuts_of(&roster.permit(request, self.now)?.writers, cut_of);
-        self.require_distinct_name(request.change())?;
+        self.require_distinct_name(request)?;
         roster.require_rest(request, self.now)?;
         let place = (roster.head(), self.now);
         let record = Record::of_change(self.secret, place, request.clone(), cuts);
@@ -56,24 +56,26 @@ impl Sequencer<'_> {
         Ok(Sequenced::New(record))
     }
 
-    fn require_distinct_name(&self, change: &Change) -> Result<(), Refusal> {
-        let (name, renamed) = match change {
+    fn require_distinct_name(&self, request: &Request) -> Result<(), Refusal> {
+        let (name, renamed) = match request.change() {
             Change::CreateTopic(topic) => (&topic.name, None),
             Change::RenameTopic { topic, name } => (name, Some(topic)),
             _ => return Ok(()),
         };
         let appearance = Appearance::of(name);
-        // People name a topic by the start of its id too, and a name would go first.
+        let roster = self.log.roster();
+        // People name a topic by the start of its id too. A name goes first, and would get what they write there.
         let digits = name.trim().to_lowercase();
-        let starts =
-            |id: &TopicId| digits.len() >= ID_DIGITS_MIN && id.to_string().starts_with(&digits);
-        let mut others = self
-            .log
-            .roster()
+        let captures = |id: TopicId| {
+            digits.len() >= ID_DIGITS_MIN
+                && !roster.lists_reader(id, request.signer())
+                && id.to_string().starts_with(&digits)
+        };
+        let mut others = roster
             .topics()
             .iter()
             .filter(|(id, _)| Some(*id) != renamed);
-        if others.any(|(id, topic)| appearance.is_like(&topic.name) || starts(id)) {
+        if others.any(|(id, topic)| appearance.is_like(&topic.name) || captures(*id)) {
             return Err(Refusal::NameUsed);
         }
         Ok(())

@@ -9,6 +9,9 @@ use crate::{error::Result, node::Osier, page};
 /// The topic that the command `osier` creates at a node's first start.
 pub const FIRST_TOPIC: &str = "lobby";
 
+/// The shortest start of an id by which commands take a topic.
+const PREFIX_DIGITS_MIN: usize = 4;
+
 /// Of the short form of an id.
 const PRINTED_DIGITS: usize = 8;
 
@@ -149,8 +152,35 @@ impl Osier {
         }
         if labels.iter().all(|label| label.name != named) {
             self.drop_similar(&mut labels, named)?;
+        } else if named.len() >= PREFIX_DIGITS_MIN
+            && named.bytes().all(|byte| byte.is_ascii_hexdigit())
+        {
+            self.keep_from_capture(&mut labels, named)?;
         }
         Ok(labels)
+    }
+
+    /// Makes `named` ambiguous if it starts the id of a closed topic, and somebody outside that space has chosen it as a name.
+    /// Elsewhere a name goes before so few digits, because programs name their topics by numbers.
+    fn keep_from_capture(&self, labels: &mut [TopicLabel], named: &str) -> Result<()> {
+        let mut spaces_of_namesakes = Vec::new();
+        for label in labels
+            .iter()
+            .filter(|label| label.name == named && !label.owned)
+        {
+            spaces_of_namesakes.push(self.topic(label.id)?.ticket.closed_space());
+        }
+        let digits = named.to_lowercase();
+        for label in labels
+            .iter_mut()
+            .filter(|label| label.id.to_string().starts_with(&digits))
+        {
+            let space = self.topic(label.id)?.ticket.closed_space();
+            if space.is_some() && spaces_of_namesakes.iter().any(|other| *other != space) {
+                named.clone_into(&mut label.name);
+            }
+        }
+        Ok(())
     }
 
     /// The person may mean a private topic that has or had this name, and its text must not go to a public one.

@@ -240,16 +240,24 @@ fn an_operator_lists_limits_and_withdraws_tokens() {
 
 /// ROS-20.
 #[test]
-fn a_new_name_cannot_be_the_start_of_another_topics_id() {
+fn a_name_does_not_capture_the_short_id_of_a_private_topic() {
     let club = Club::found();
-    let id = club.owner.state("general")["id"]
-        .as_str()
-        .unwrap()
-        .to_uppercase();
-    for digits in [4, 8] {
-        let error = refusal(&club.owner, &["space", "topic", "club", &id[..digits]]);
-        assert!(error.contains("looks like it"), "{error}");
-    }
+    let admin = club.admit();
+    club.owner
+        .ok(&["space", "topic", "club", "staff", "--private"]);
+    club.owner
+        .ok(&["space", "role", "club", &admin.id(), "admin"]);
+    wait_until("it is an admin", || {
+        roster(&admin).to_string().contains(r#""role":"admin""#)
+    });
+    let state = club.owner.state("staff");
+    let digits = &state["id"].as_str().unwrap()[..4];
+    let error = refusal(&admin, &["space", "topic", "club", &digits.to_uppercase()]);
+    assert!(error.contains("looks like it"), "{error}");
+
+    club.owner.join(&admin.new_topic(digits));
+    let error = refusal(&club.owner, &["publish", digits, "--text", "private"]);
+    assert!(error.contains("names 2 topics"), "{error}");
 }
 
 /// CLO-2.

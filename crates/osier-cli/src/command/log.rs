@@ -1,6 +1,6 @@
 //! `osier log`: prints a topic's history.
 
-use osier_api::{Coverage, Entry, Event, Message, Topic};
+use osier_api::{Coverage, Entry, Event, Message, Phase, Topic};
 
 use super::{Context, message, watch};
 use crate::{
@@ -51,6 +51,9 @@ pub(crate) fn run(context: &Context, args: &LogArgs) -> Result {
 }
 
 pub(super) fn note_if_partial(context: &Context, topic: &Topic) {
+    if topic.phase == Phase::Syncing {
+        context.out.note("entries may be left out: the topic is still syncing; `osier watch --until-synced` waits for that");
+    }
     if topic.coverage != Coverage::Complete {
         let setting = if topic.light {
             "limits.cache_bytes"

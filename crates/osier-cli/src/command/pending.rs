@@ -84,7 +84,13 @@ pub(super) fn describe(topic: &Topic, count: u64) -> Option<String> {
     } else {
         "no archive has"
     };
-    (count > 0).then(|| format!("{nobody} confirmed {count} {noun} that this node wrote"))
+    let is_refused = topic.status.warnings.iter().any(|code| code == "refused");
+    let cause = if is_refused {
+        "; the archive does not take them, as when it is full"
+    } else {
+        ""
+    };
+    (count > 0).then(|| format!("{nobody} confirmed {count} {noun} that this node wrote{cause}"))
 }
 
 /// A script that publishes and then leaves must not fail only because the confirmation is on its way.

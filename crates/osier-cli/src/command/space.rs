@@ -158,6 +158,10 @@ fn join(context: &Context, request: &AddSpace) -> Result {
     let out = context.out;
     let needless = link.as_ref().filter(|link| closed::is_device(&node, link));
     let space: Space = node.post("/v1/spaces", request)?;
+    if space.closed {
+        // The node opens the topics for this list. A script may stop it next, and go on offline.
+        node.get::<osier_api::Topics>("/v1/topics")?;
+    }
     let text = match closed::exclusion(&node, &space) {
         Some(why) => format!("took the addresses of space {}. {why}", title(&space)),
         None if needless.is_some() && request.role.is_none() => format!(

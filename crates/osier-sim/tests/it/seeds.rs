@@ -19,7 +19,8 @@ fn the_seeds_that_once_failed_pass() {
         ..Knobs::draw(seed)
     };
     let earlier = seeds.into_iter().map(|seed| (seed, as_drawn_then(seed)));
-    let (failures, _) = run(earlier.chain([(196_449, Knobs::draw(196_449))]));
+    let (failures, _) =
+        run(earlier.chain([196_449, 200_065].map(|seed| (seed, Knobs::draw(seed)))));
     assert!(failures.is_empty(), "{failures:#?}");
 }
 

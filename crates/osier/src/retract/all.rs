@@ -11,6 +11,12 @@ use crate::{
     topic::Topic,
 };
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Whose {
+    Device { is_own: bool },
+    OwnMember,
+}
+
 /// What this node has of one author.
 #[derive(Default)]
 struct Chain {
@@ -46,7 +52,8 @@ impl Topic {
         if !is_own {
             self.require_owner()?;
         }
-        self.retract_chains(&[author], is_own).await
+        self.retract_chains(&[author], Whose::Device { is_own })
+            .await
     }
 
     /// Like [`Topic::retract_all`], for this node, and in a closed space for every device that its member has had.
@@ -61,23 +68,23 @@ impl Topic {
         {
             devices = log.roster().devices_of(member).collect();
         }
-        self.retract_chains(&devices, true).await
+        self.retract_chains(&devices, Whose::OwnMember).await
     }
 
-    async fn retract_chains(&self, authors: &[NodeId], is_own: bool) -> Result<Vec<EntryHash>> {
+    async fn retract_chains(&self, authors: &[NodeId], whose: Whose) -> Result<Vec<EntryHash>> {
         let mut topics = vec![self.clone()];
         if let Some(space) = self.as_space()? {
             // The control topic of a closed space has no entries.
             topics.retain(|_| !space.is_closed());
             topics.extend(space.all_topics().await?);
-            topics.retain(|topic| topic.is_owned() || is_own);
+            topics.retain(|topic| topic.is_owned() || whose != Whose::Device { is_own: false });
         }
         // All are searched first, so that the call is refused as a whole.
         let mut found = Vec::new();
         for topic in &topics {
             let mut chains = Vec::new();
             for author in authors {
-                chains.push(topic.find_chain(*author).await?);
+                chains.push(topic.find_chain(*author, whose).await?);
             }
             let done = topic.retracted_outside_cache().await?;
             for mut chain in chains {
@@ -87,8 +94,8 @@ impl Topic {
         }
         let mut records = Vec::new();
         for (topic, chain) in found {
-            // With several authors, those values are among the targets.
-            for clear in chain.clears.iter().filter(|_| authors.len() == 1) {
+            // For a whole member, those values are among the targets.
+            for clear in chain.clears.iter().filter(|_| whose != Whose::OwnMember) {
                 topic
                     .retract_replaced(topic.replaced_by(clear).await?)
                     .await?;
@@ -98,7 +105,7 @@ impl Topic {
         Ok(records)
     }
 
-    async fn find_chain(&self, author: NodeId) -> Result<Chain> {
+    async fn find_chain(&self, author: NodeId, whose: Whose) -> Result<Chain> {
         // A node without room cannot get up to date until it has made some.
         if self
             .completion()
@@ -114,6 +121,10 @@ impl Topic {
         // A light node keeps what it has written (`LGT-17`).
         let is_kept = author == self.inner.id() && chain.positions.len() as u64 >= info.own_seq;
         if !info.coverage.is_complete() && !is_kept {
+            // A list does not show the clears, so what one device has cleared on another would return.
+            if whose != Whose::OwnMember {
+                return Err(Error::PartialHistory);
+            }
             let mut listed = self.listed_by_archive(author).await?;
             listed.retain(|hash| !chain.held.contains(hash));
             chain.targets.extend(listed);

@@ -29,7 +29,8 @@ impl Disagreement {
         self.since.after(STALE_PROOF_MAX)
     }
 
-    /// What is left of a verdict. A proof that has begun lasts through a short lag.
+    /// What is left of a verdict. A proof that has begun lasts through a short lag, unless it is of an unread
+    /// count, which is about one moment.
     pub(super) fn limit(
         &self,
         verdict: TimelineVerdict,
@@ -37,7 +38,8 @@ impl Disagreement {
         now: Instant,
     ) -> TimelineVerdict {
         let may_be_lag = now < self.fails_at();
-        if !matches!(verdict, TimelineVerdict::Proven { .. }) || was_proven && may_be_lag {
+        let may_last = was_proven && may_be_lag && !self.subjects.is_empty();
+        if !matches!(verdict, TimelineVerdict::Proven { .. }) || may_last {
             return verdict;
         }
         let providers = self.providers.iter().copied();
