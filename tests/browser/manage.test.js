@@ -111,7 +111,7 @@ test("the owner grants writing, and revokes it with or without the messages", as
   const grant = async () => {
     await mine.getByLabel("Node id").fill(await theirs.locator("#own-id").textContent());
     await press(mine, "Save");
-    await mine.getByText("Member, priority 100; granted by the owner").waitFor();
+    await mine.getByText("Peer, priority 100; granted by the owner").waitFor();
     await readOnly.waitFor({ state: "hidden" });
   };
   const revoke = async (removeAll) => {

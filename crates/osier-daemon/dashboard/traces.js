@@ -32,9 +32,9 @@ async function collect(topic, traces) {
     node.read(`${path}/values?subject=profile`),
     node.read(`${path}/messages?limit=${MESSAGES_PER_TOPIC}`),
   ]);
-  for (const { member, key, text } of values) {
+  for (const { member, key, item } of values) {
     const trace = traces.get(member);
-    if (trace && key === "name" && text) trace.name = shorten(printable(text));
+    if (trace && key === "name" && item.text) trace.name = shorten(printable(item.text));
   }
   for (const message of messages) {
     const trace = traces.get(message.member);

@@ -209,6 +209,8 @@ export interface SpaceStatus {
   complete: boolean;
   incomplete: { id: string; name: string; reason: string }[];
   badge: Schemas["Badge"];
+  /** Absent if the node is of an earlier release. */
+  code?: string;
   text: string;
   /** The version of the list, or null until it has come. */
   version: number | null;
