@@ -20,7 +20,7 @@ fn the_seeds_that_once_failed_pass() {
     };
     let earlier = seeds.into_iter().map(|seed| (seed, as_drawn_then(seed)));
     let (failures, _) =
-        run(earlier.chain([196_449, 200_065].map(|seed| (seed, Knobs::draw(seed)))));
+        run(earlier.chain([196_449, 200_065, 202_127].map(|seed| (seed, Knobs::draw(seed)))));
     assert!(failures.is_empty(), "{failures:#?}");
 }
 

@@ -91,7 +91,13 @@ impl Completion {
         if signer == cx.me {
             self.on_own_checkpoint(base, &heard, cx);
         } else {
+            let had_other_store = self.history.ledger().has_absent_store(signer);
             self.history.learn(base, &heard);
+            let has_new_store = !had_other_store && self.history.ledger().has_absent_store(signer);
+            if has_new_store && base.peers.is_drained(signer) {
+                // Its vote may be that of a store which is gone, although the link has yet to time out.
+                self.fall_behind(base, BehindCause::NewProvider, cx);
+            }
             notice_new_currency(base, &heard);
             self.ask_for_text_again(base, signer, cx);
         }
