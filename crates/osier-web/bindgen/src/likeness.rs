@@ -1,6 +1,6 @@
 //! Orders byte strings so that gzip finds much of each one in those just before it.
 //!
-//! A string's *features* are a sample of its short runs of bytes. The next string is always the one that shares the
+//! A string's *features* are its short runs of bytes. The next string is always the one that shares the
 //! most with the last ones, for its length.
 
 use std::{
@@ -9,12 +9,12 @@ use std::{
 };
 
 /// These four were tuned on the module.
-const RUN_BYTES: usize = 7;
-const WINDOW_BYTES: usize = 20_000;
+const RUN_BYTES: usize = 8;
+const WINDOW_BYTES: usize = 27_000;
 /// A feature that more strings have is in the window anyway, and would cost the most time.
-const OWNERS_MAX: usize = 200;
+const OWNERS_MAX: usize = 600;
 /// Is added to a string's number of features, so that a tiny one does not win by a single match.
-const FEATURES_BIAS: usize = 16;
+const FEATURES_BIAS: usize = 40;
 
 /// Returns the places of `strings` in their new order. Where nothing is shared, their given order decides.
 pub(crate) fn order(strings: &[&[u8]]) -> Vec<usize> {
@@ -61,7 +61,7 @@ impl Search {
         let mut owners = Vec::new();
         for (place, string) in strings.iter().enumerate() {
             let mut own = Vec::new();
-            for run in string.windows(RUN_BYTES).filter(|run| is_sampled(run)) {
+            for run in string.windows(RUN_BYTES) {
                 let next = numbers.len();
                 own.push(*numbers.entry(run).or_insert(next));
             }
@@ -118,10 +118,4 @@ impl Search {
         *shared += change;
         self.ranking.insert(rank(*shared));
     }
-}
-
-/// True for half of all runs, wherever they occur.
-fn is_sampled(run: &[u8]) -> bool {
-    let ones: u32 = run.iter().map(|byte| byte.count_ones()).sum();
-    ones.is_multiple_of(2)
 }
