@@ -106,6 +106,14 @@ fn a_suspension_does_not_keep_a_dead_connection_open() {
 
 #[test]
 fn an_older_archive_does_not_complete_a_node_that_was_shown_more() {
+    // On a fast or a busy machine, the owner may send everything before it is killed. The next try
+    // then has a longer history.
+    let is_tested = (1..=4).any(fails_with_an_older_archive);
+    assert!(is_tested, "every download ended before the kill");
+}
+
+/// Kills the owner while a new node downloads from it, and says whether that left entries missing.
+fn fails_with_an_older_archive(batches: usize) -> bool {
     let (owner, archive) = owner_and_archive();
     let owner_id = owner.id();
     let archive_id = archive.id();
@@ -117,14 +125,24 @@ fn an_older_archive_does_not_complete_a_node_that_was_shown_more() {
     let archive = archive.stop();
     let owner = Node::start_in(owner);
     let written = now_ms();
-    owner.publish_lines(TOPIC, &long_lines());
+    for _ in 0..batches {
+        owner.publish_lines(TOPIC, &long_lines());
+    }
 
     owner.suspend();
     let joiner = joined(&ticket, "peer");
     receive_some(&joiner, &owner);
     let owner = owner.kill();
     let _archive = Node::start_in(archive);
-    let all = MANY + 101;
+    let all = batches * MANY + 101;
+    let status = joiner.until_state(TOPIC, |status| {
+        let has_all = status["entries"] == all;
+        assert!(has_all || !is_complete(status), "{status}");
+        has_all || status["phase"] == "failed" && reaches(status, &archive_id)
+    });
+    if status["entries"] == all {
+        return false;
+    }
     let status = until_failed(&joiner, |status| {
         let why = status["why"].as_str().unwrap_or_default().replace(',', "");
         reaches(status, &archive_id)
@@ -141,6 +159,7 @@ fn an_older_archive_does_not_complete_a_node_that_was_shown_more() {
     until_failed(&joiner, |status| reaches(status, &archive_id));
     let _owner = Node::start_in(owner);
     until_complete_only_with(&joiner, all);
+    true
 }
 
 #[test]
