@@ -99,6 +99,10 @@ pub enum Domain {
     LinkProof,
     /// A server's signed offer to host closed spaces.
     Hosting,
+    /// The signed marker of a standby.
+    Standby,
+    /// What a standby compares of each topic, and its session ids.
+    StandbyDigest,
 }
 
 impl Domain {
@@ -152,6 +156,8 @@ impl Domain {
             Self::LinkSigning => "osier 2026 link signing key v1",
             Self::LinkProof => "osier link proof v1",
             Self::Hosting => "osier hosting v1",
+            Self::Standby => "osier standby v1",
+            Self::StandbyDigest => "osier 2027 standby digest v1",
         }
     }
 

@@ -346,6 +346,9 @@ impl Driver {
                 self.send_to_session(key, SessionCommand::Advance(to));
             }
             Output::Notify { key, notice } => self.notify(key, notice),
+            Output::Announce { key, news } => {
+                self.send_to_session(key, SessionCommand::Announce(news));
+            }
             Output::Exchange { key, message } => {
                 self.send_to_session(key, SessionCommand::Exchange(message));
             }

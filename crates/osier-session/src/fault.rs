@@ -125,6 +125,8 @@ pub enum Violation {
     RefreshForm,
     #[error("an ephemeral item is too large")]
     NoticeForm,
+    #[error("a standby has too many topics, or names places that it lacks or out of order")]
+    StandbyForm,
 }
 
 impl Violation {
@@ -155,6 +157,7 @@ impl Violation {
             Self::MarkerTwice | Self::ReceivedSession => "CMP-8",
             Self::RefreshForm => "LGT-5",
             Self::NoticeForm => "LGT-10",
+            Self::StandbyForm => "LGT-22",
             Self::ExcerptRange => "TML-6",
             Self::QueryForm | Self::UnaskedValue => "VAL-8",
             Self::PeersForm => "SES-21",

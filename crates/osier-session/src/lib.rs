@@ -36,6 +36,7 @@
 //! | `value`, `thread`, `unread` | what a store has about a subject, the replies to a message, and what has arrived since a read mark |
 //! | `subscription` | following an archive's log, which keeps excerpts current |
 //! | `refresh` | checking and filling a light node's cache, and taking its writes |
+//! | `standby` | doing without both, for all topics that have not changed |
 //! | `screen` | what a light node saves beside its cache, to show it offline |
 //! | `offer` | handing a sequencer what is set aside, or what a former one has |
 //! | `roster`, `hosting` | the stream that carries a closed space's roster, and asking a server to keep one |
@@ -74,6 +75,7 @@ mod runs;
 mod screen;
 mod session;
 mod slice;
+mod standby;
 mod subscription;
 mod successors;
 #[cfg(any(test, feature = "testing"))]
@@ -138,6 +140,10 @@ pub use screen::{
 };
 pub use session::{Interruption, Session};
 pub use slice::{SliceSession, Span};
+pub use standby::{
+    Place, Standby, StandbyClient, StandbyMarker, StandbyNews, StandbyOrder, StandbyProvider, Tag,
+    TopicDigest, standby_session,
+};
 pub use subscription::{
     Advance, Appended, Interest, Listing, LogEnd, LogPrefix, Notice, SubscriptionClient,
     SubscriptionProvider, Update,

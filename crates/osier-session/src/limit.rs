@@ -326,6 +326,12 @@ pub const AUDIT_SPAN_ENTRIES_MAX: u16 = 256;
 /// Entries in all spans of one `Audit`, so that it and its answer fit a frame. More take further ones.
 pub const AUDIT_ENTRIES_MAX: usize = 8_192;
 
+/// The topics of one standby: all that a light node caches. More are a fault.
+pub const STANDBY_TOPICS_MAX: usize = 448;
+
+/// A cache on standby may have this many times the messages that a refresh would leave, within its share. With more it is refreshed.
+pub const STANDBY_GROWTH_MAX: u64 = 2;
+
 /// The messages of a saved screen (`LGT-19`).
 pub const SCREEN_MESSAGES_MAX: usize = 50;
 

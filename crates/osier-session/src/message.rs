@@ -20,6 +20,7 @@ use crate::{
     roster::RosterPart,
     screen::{ScreenChange, ScreenRequest},
     session::Interruption,
+    standby::{Place, Standby, StandbyMarker},
     subscription::{Listing, Notice, Update},
     version::{RequestKind, STORE_RETRY_AFTER_MS},
 };
@@ -109,6 +110,12 @@ pub enum Message {
     Screen(Box<ScreenRequest>),
     /// Provider: how that must change.
     ScreenChange(ScreenChange),
+    /// Light node: what it last heard of each of some topics.
+    Standby(Standby),
+    /// Provider: which of them have not changed.
+    StandbyMarker(Signed<StandbyMarker>),
+    /// Provider: one of them has changed since.
+    Recall(Place),
 }
 
 /// A client's request (`SES-2`).
@@ -125,7 +132,8 @@ pub struct Hello {
     /// What the client holds.
     pub summary: Summary,
     /// The token of the last drained session with this provider, if any. For an excerpt, it stands
-    /// for the messages that the client has (`TML-16`). For a refresh, it names a wire version (`LGT-18`).
+    /// for the messages that the client has (`TML-16`). For a refresh, it names a wire version (`LGT-18`). A subscription
+    /// with one begins with a checkpoint (`LGT-24`).
     pub token: Option<Token>,
 }
 

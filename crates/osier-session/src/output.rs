@@ -1,6 +1,9 @@
 //! The outputs of a session, including the ways in which it can end.
 
-use osier_core::{Entry, Role, RunRow, Seq, SessionId, StateHash, Verified};
+use osier_core::{
+    Checkpoint, Entry, RequestId, Role, RunRow, Seq, SessionId, Signed, StateHash, Timestamp,
+    Verified,
+};
 use osier_view::{Summary, Token};
 
 use crate::{
@@ -14,6 +17,7 @@ use crate::{
     refresh::Refreshed,
     replay::ReplayNext,
     slice::Span,
+    standby::{Place, Standby},
     subscription::{Appended, Notice},
 };
 
@@ -44,6 +48,14 @@ pub enum SessionOutput {
     Archived(Vec<Seq>),
     /// A message of a roster stream. Answer it with `durable`.
     Roster(Box<osier_roster::Exchange>),
+    /// What a client asks of a standby. Answer it with `announce`.
+    Standby(RequestId, Standby),
+    /// An output of a standby that concerns one of its topics.
+    AtPlace(Place, Box<Self>),
+    /// In place of `Checkpoints`: the provider's last one still holds, at this time of its clock.
+    Reaffirmed(Signed<Checkpoint>, Timestamp),
+    /// The standby does not stand in for this topic, or no longer.
+    Recalled,
     /// Emitted once. Uploads may remain, so keep driving the session until `is_over`.
     ClientEnded(ClientEnd),
     /// Emitted once.

@@ -354,6 +354,9 @@ impl ProviderSession {
             | Message::Audited(_)
             | Message::Screen(_)
             | Message::ScreenChange(_)
+            | Message::Standby(_)
+            | Message::StandbyMarker(_)
+            | Message::Recall(_)
             | Message::Failed(_) => Err(self.unexpected(name)),
         }
     }

@@ -30,7 +30,7 @@
 //! | `audit` | what the provider lacks of the entries outside it |
 //! | `listing` | what it has of one author |
 //! | `upload` | handing entries over, and their receipts |
-//! | `provider`, `client` | the state machines |
+//! | `provider`, `client` | the state machines, and a rehearsal of the client's for a standby |
 
 mod audit;
 mod client;
@@ -58,7 +58,7 @@ pub use self::{
     provider::RefreshProvider,
     upload::quarantined_entry,
 };
-pub(crate) use self::{inventory::Matched, upload::Upload};
+pub(crate) use self::{client::rehearsal::rehearse, inventory::Matched, upload::Upload};
 use crate::{screen::ScreenGoal, value::ValueQuery};
 
 /// What the engine asks of a [`RefreshClient`].

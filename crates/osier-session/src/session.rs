@@ -10,6 +10,7 @@ use crate::{
     marker::FailureReason,
     message::Message,
     output::{ClientEnd, ProviderEnd, SessionOutput},
+    standby::StandbyNews,
     subscription::{Advance, Notice},
 };
 
@@ -48,6 +49,9 @@ pub trait Session {
 
     /// Sends a notice to the other side of a subscription.
     fn notify(&mut self, _notice: Notice) {}
+
+    /// Tells the provider of a standby what to say.
+    fn announce(&mut self, _news: StandbyNews, _now: Instant) {}
 
     /// Sends a message to the other side of a roster stream.
     fn exchange(&mut self, _message: osier_roster::Exchange) {}

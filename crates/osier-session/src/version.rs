@@ -25,10 +25,12 @@ pub enum RequestKind {
     Offer = 12,
     /// Values, by member and with a digest of those that are left out (`VAL-14`).
     Values = 13,
+    /// Which of a light node's topics have not changed, and word when one does (`LGT-22`).
+    Standby = 14,
 }
 
 impl RequestKind {
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 9] = [
         Self::Excerpt,
         Self::Runs,
         Self::Subscription,
@@ -37,6 +39,7 @@ impl RequestKind {
         Self::Roster,
         Self::Offer,
         Self::Values,
+        Self::Standby,
     ];
 
     pub const fn number(self) -> u16 {
@@ -51,7 +54,7 @@ impl RequestKind {
 }
 
 /// The greatest number that this release knows.
-pub const WIRE_NUMBER_MAX: u16 = RequestKind::Values.number();
+pub const WIRE_NUMBER_MAX: u16 = RequestKind::Standby.number();
 
 /// A refresh may have audits (`LGT-18`), and update a saved screen (`LGT-20`). A client names it in the token of its `Hello`.
 pub const CAPABILITY_AUDIT: u16 = 11;

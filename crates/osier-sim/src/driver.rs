@@ -134,6 +134,10 @@ impl Driver {
                 let command = SessionCommand::Notify(notice);
                 return self.handle_session(key, SessionInput::Command(command), now);
             }
+            Output::Announce { key, ref news } => {
+                let command = SessionCommand::Announce(news.clone());
+                self.handle_session(key, SessionInput::Command(command), now);
+            }
             Output::Exchange { key, message } => {
                 let command = SessionCommand::Exchange(message);
                 return self.handle_session(key, SessionInput::Command(command), now);

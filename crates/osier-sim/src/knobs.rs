@@ -121,6 +121,8 @@ knobs! {
     replays: 0,
     /// The last nodes are light nodes, as far as they are neither archives nor have a bucket.
     lights: 0,
+    /// Times that each light node leaves and returns. With any, it reads nothing of its own accord, and so can be on standby.
+    visits: 0,
     /// Entries that a replay node or a light node keeps.
     ring: 30,
     /// Including the owner.
@@ -241,6 +243,10 @@ impl Knobs {
         }
         if setting == Setting::ClosedSpace && rng.chance(25) {
             knobs.erasures = rng.range(20, 80);
+        }
+        if knobs.lights > 0 && rng.chance(30) {
+            // An archive sends its checkpoint some seconds after a change, and a standby needs that.
+            knobs.visits = rng.range(3, 8).min(knobs.fault_s / 4);
         }
         knobs
     }

@@ -204,11 +204,11 @@ pub(crate) fn plan_timelines(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)
         plan.push((rng.below(knobs.fault_s * SEC), action));
     }
     for node in knobs.light_nodes() {
-        plan.extend(plan_light(
-            usize::try_from(node).expect("few nodes"),
-            knobs,
-            rng,
-        ));
+        let node = usize::try_from(node).expect("few nodes");
+        plan.extend(match knobs.visits {
+            0 => plan_light(node, knobs, rng),
+            _ => plan_visits(node, knobs, rng),
+        });
     }
     plan.extend(plan_values(knobs, rng));
     let nodes = usize::try_from(knobs.nodes).expect("few nodes");
@@ -249,6 +249,55 @@ fn plan_values(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
             let node = node.max(rng.index(nodes));
             let limit = *rng.pick(&[0, 2, 100]);
             actions.push(Action::ReadValues { node, topic, limit });
+        }
+    }
+    actions
+        .into_iter()
+        .map(|action| (rng.below(knobs.fault_s * SEC), action))
+        .collect()
+}
+
+/// A light node comes and goes, and mostly finds that nothing has changed.
+fn plan_visits(node: NodeIndex, knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
+    let topic = 0;
+    let mut actions = vec![Action::Publish {
+        node: knobs.founder(),
+        topic,
+        entries: rng.range(1, 2 * knobs.ring),
+    }];
+    for _ in 0..knobs.visits {
+        let span = rng.range(1, 5) * SEC;
+        actions.push(match rng.below(4) {
+            0 => Action::Disconnect {
+                one: node,
+                other: 0,
+            },
+            1 => Action::Crash {
+                node,
+                wipe: false,
+                span,
+            },
+            _ => Action::Stop { node, span },
+        });
+        if rng.chance(25) {
+            let node = *rng.pick(&[knobs.founder(), node]);
+            let choice = rng.index(10);
+            let publish = Action::Publish {
+                node,
+                topic,
+                entries: 1,
+            };
+            actions.push(
+                rng.pick(&[
+                    publish,
+                    Action::Retract {
+                        node,
+                        topic,
+                        choice,
+                    },
+                ])
+                .clone(),
+            );
         }
     }
     actions

@@ -16,6 +16,7 @@ use crate::{
     routes::{Route, Routes, Side},
     schedule::{Schedule, TopicTimer},
     shares::Holder,
+    standby::{HeldStandbys, ServedStandbys},
 };
 
 /// The current time, plus the randomness, keys, timers and outbox that all topics share.
@@ -28,6 +29,8 @@ pub(crate) struct Context<'a> {
     pub(crate) secret: &'a NodeSecret,
     pub(crate) keys: &'a mut KeyCache,
     pub(crate) routes: &'a mut Routes,
+    pub(crate) held_standbys: &'a mut HeldStandbys,
+    pub(crate) served_standbys: &'a mut ServedStandbys,
     pub(crate) budget: &'a mut CacheBudget,
     pub(crate) schedule: &'a mut Schedule,
     pub(crate) random: &'a mut ChaCha20Rng,
@@ -36,6 +39,10 @@ pub(crate) struct Context<'a> {
 
 impl Context<'_> {
     pub(crate) fn push(&mut self, output: Output) {
+        if let Output::CancelSession { key, reason } = output {
+            self.held_standbys.on_cancel(key, reason);
+            self.served_standbys.remove_stream(key);
+        }
         self.outbox.push_back(output);
     }
 

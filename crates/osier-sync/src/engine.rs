@@ -1,5 +1,7 @@
 //! Owns the topics and their timers, and routes each [`Input`] to its topic.
 
+mod standby;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use osier_core::{
@@ -21,6 +23,7 @@ use crate::{
     routes::{Routes, Side},
     schedule::{Due, Round, Schedule, TopicTimer},
     space::{Space, SpaceContext, SpaceEvent},
+    standby::{HeldStandbys, ServedStandbys},
     topic::{Topic, TopicEvent},
 };
 
@@ -64,6 +67,8 @@ pub struct Engine {
     /// Local writes that were still being committed when their topic closed.
     orphaned: BTreeMap<BatchId, (TopicId, Writes)>,
     routes: Routes,
+    held_standbys: HeldStandbys,
+    served_standbys: ServedStandbys,
     budget: CacheBudget,
     schedule: Schedule,
     outbox: VecDeque<Output>,
@@ -94,6 +99,8 @@ impl Engine {
             spaces: BTreeMap::new(),
             orphaned: BTreeMap::new(),
             routes: Routes::default(),
+            held_standbys: HeldStandbys::default(),
+            served_standbys: ServedStandbys::default(),
             budget: CacheBudget::new(config.cache_bytes),
             schedule: Schedule::default(),
             outbox: VecDeque::new(),
@@ -108,7 +115,13 @@ impl Engine {
         match input {
             Input::Open(setup) => self.open(*setup, now),
             Input::Close { topic } => self.close(topic, now),
-            Input::PeerLost { peer } => self.dispatch_all(|| Input::PeerLost { peer }, now),
+            Input::PeerLost { peer } => {
+                self.held_standbys.on_peer_lost(peer);
+                self.dispatch_all(|| Input::PeerLost { peer }, now);
+            }
+            Input::Session { key, event } if let Some(route) = self.standby_route(key) => {
+                self.on_standby_event((key, route), event, now);
+            }
             Input::Replaced { peer } => self.dispatch_all(|| Input::Replaced { peer }, now),
             Input::Slept { entropy } => {
                 self.reseed(entropy);
@@ -122,6 +135,7 @@ impl Engine {
             Input::Stop => {
                 self.dispatch_all(|| Input::Stop, now);
                 self.tell_spaces(|| SpaceEvent::Stop, now);
+                self.held_standbys.stop();
             }
             input => match self.recipient(&input) {
                 Some(topic) => self.route(topic, input, now),
@@ -133,6 +147,7 @@ impl Engine {
 
     fn fire_timers(&mut self, now: Now) {
         let mut round = Round::at(now.at);
+        self.drive_standbys(now);
         while let Some(due) = round.next(&mut self.schedule) {
             match due {
                 Due::Fire((space, TopicTimer::Space)) => {
@@ -144,6 +159,7 @@ impl Engine {
                     self.outbox.push_back(Output::Spinning { topic, timer });
                 }
             }
+            self.drive_standbys(now);
         }
     }
 
@@ -155,7 +171,8 @@ impl Engine {
     /// When the driver must send [`Input::Tick`], unless another input arrives first. It is always later
     /// than the last input.
     pub fn deadline(&self) -> Option<Instant> {
-        self.schedule.deadline()
+        let deadlines = [self.schedule.deadline(), self.held_standbys.deadline()];
+        deadlines.into_iter().flatten().min()
     }
 
     /// Returns `None` if the topic is not open.
@@ -166,8 +183,10 @@ impl Engine {
 
     /// The evidence behind [`Self::state`].
     pub fn detail(&self, topic: TopicId, now: Now) -> Option<CompletionDetail> {
+        let on_standby = self.served_standbys.members(topic);
         let topic = self.topics.get(&topic)?;
         let mut detail = topic.detail(now);
+        detail.light_members += on_standby;
         if topic.is_reconnecting(&self.routes) {
             detail.is_reconnecting = true;
             detail.next_step = None;
@@ -289,6 +308,8 @@ impl Engine {
             secret: &self.secret,
             keys: &mut self.keys,
             routes: &mut self.routes,
+            held_standbys: &mut self.held_standbys,
+            served_standbys: &mut self.served_standbys,
             budget: &mut self.budget,
             schedule: &mut self.schedule,
             random: &mut self.random,
@@ -365,14 +386,17 @@ impl Engine {
         binding: &[u8; 32],
     ) -> Option<TopicId> {
         let prefix = *hello.request.as_bytes().first_chunk()?;
-        let [first, last] = [0, u8::MAX].map(|byte| (prefix, TopicId::from_bytes([byte; 32])));
         let likely = self
-            .by_prefix
-            .range(first..=last)
-            .map(|(_, id)| self.topics[id].keys());
+            .topics_with_prefix(prefix)
+            .map(|id| self.topics[&id].keys());
         let all = self.topics.values().map(|topic| topic.keys());
         find_topic(hello, client, self.me, binding, likely)
             .or_else(|| find_topic(hello, client, self.me, binding, all))
+    }
+
+    fn topics_with_prefix(&self, prefix: [u8; 2]) -> impl Iterator<Item = TopicId> {
+        let [first, last] = [0, u8::MAX].map(|byte| (prefix, TopicId::from_bytes([byte; 32])));
+        self.by_prefix.range(first..=last).map(|(_, id)| *id)
     }
 
     /// Answers an input whose topic is not open, so that its sender does not wait forever.
@@ -462,7 +486,8 @@ impl Engine {
         }
         for key in self.routes.close(id) {
             let reason = FailureReason::NotProvider;
-            self.outbox.push_back(Output::CancelSession { key, reason });
+            let (mut sx, _) = self.lend(id, now);
+            sx.cx.push(Output::CancelSession { key, reason });
         }
         self.schedule.cancel_topic(id);
         self.budget.remove(id);

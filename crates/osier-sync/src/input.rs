@@ -4,14 +4,16 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
 use osier_core::{
-    Entry, EntryHash, ForkProof, Forks, Head, Kind, NodeId, OrderKey, RecordHash, Role, Seq,
-    SessionId, Ticket, Timestamp, TokenId, TopicId, TopicNotes, Verified, WriteKey,
+    Checkpoint, Entry, EntryHash, ForkProof, Forks, Head, Kind, NodeId, OrderKey, RecordHash,
+    RequestId, Role, Seq, SessionId, Signed, Ticket, Timestamp, TokenId, TopicId, TopicNotes,
+    Verified, WriteKey,
 };
 use osier_policy::{AccessList, Rank, Rule};
 use osier_roster::{Exchange, Log, Revision};
 use osier_session::{
     Appended, ChainPage, Checkpoints, ClientEnd, Demand, Hello, Keep, Lsn, MissingText, Mode,
-    Notice, PeerAddress, ProviderEnd, ReadEvent, Refreshed, StorePoint, Summary, Token,
+    Notice, PeerAddress, Place, ProviderEnd, ReadEvent, Refreshed, Standby, StorePoint, Summary,
+    Token,
 };
 use osier_status::CommandError;
 
@@ -300,6 +302,14 @@ pub enum SessionEvent {
     Archived(Vec<Seq>),
     /// A message of a roster stream.
     Roster(Box<Exchange>),
+    /// What a client asks of a standby.
+    Standby(RequestId, Standby),
+    /// An event of a standby that concerns one of its topics.
+    AtPlace(Place, Box<Self>),
+    /// In place of `Checkpoints`: the provider's last one still holds, at this time of its clock.
+    Reaffirmed(Signed<Checkpoint>, Timestamp),
+    /// A standby does not stand in for this refresh or subscription, or no longer.
+    Recalled,
     /// A session that this node opened has ended.
     ClientEnded(ClientEnd),
     /// A session that this node granted has ended.

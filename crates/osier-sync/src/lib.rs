@@ -11,6 +11,7 @@
 //! | `session_driver` | how a session machine connects to the engine |
 //! | `topic` | everything about one topic, in the parts that `docs/architecture.md` lists |
 //! | `space` | a closed space's roster: fetching, storing and sequencing it |
+//! | `standby` | which topics share a stream while nothing changes in them |
 //! | `own_chain` | how the node's own writes are linked and signed |
 //! | `sequence`, `trickle`, `unauthentic` | the order, pace and authenticity of gossip |
 //! | `proof`, `tips`, `inspection` | what sessions and checkpoints prove |
@@ -57,6 +58,7 @@ mod session_driver;
 mod shares;
 mod sleep;
 mod space;
+mod standby;
 mod timeline;
 mod tips;
 mod topic;

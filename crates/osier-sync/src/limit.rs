@@ -438,6 +438,16 @@ pub const SURVEYS_REPEATED_MAX: u8 = 3;
 /// Topics that a light node caches, each of which takes a subscription. Further ones are replicas.
 pub const CACHES_MAX: usize = 448;
 
+/// A standby waits this long for a further topic, since a start opens them one after another.
+pub const STANDBY_GATHER_GAP: Duration = Duration::from_millis(20);
+
+/// The longest wait of its first topic, well within the delay before a second provider is asked.
+pub const STANDBY_GATHERED_MAX: Duration = Duration::from_millis(250);
+
+/// Pairs of a light node and a topic that are on standby here, about 200 bytes each. Further ones are recalled at once, and
+/// then have their share of the subscriptions.
+pub const STANDBY_SEATS_MAX: usize = 4 * SUBSCRIPTIONS_SERVED_MAX;
+
 /// What is cached of a topic that is not small, while only timelines read it: the first screen.
 pub const CACHE_SCREEN: CacheSize = CacheSize {
     entries: 50,

@@ -4,15 +4,16 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use osier_core::{
-    Completeness, Control, Entry, EntryHash, Kind, NodeId, Note, RecordHash, RequestId, Role,
-    RunQuery, Seq, SessionId, Ticket, TopicId, TopicKeys, Verified, VersionVector,
+    Checkpoint, Completeness, Control, Entry, EntryHash, Kind, NodeId, Note, RecordHash, RequestId,
+    Role, RunQuery, Seq, SessionId, Signed, Ticket, TopicId, TopicKeys, Verified, VersionVector,
 };
 use osier_policy::Rank;
 use osier_roster::{Exchange, Log};
 use osier_session::{
     Advance, BucketReader, CacheEdit, ChainListing, Checkpoints, FailureReason, Hello, Interest,
     LogPrefix, Lsn, Notice, OfferScope, PeerAddress, Query, ReadGoal, RefreshOrder, Refuse,
-    RefuseReason, ReplayStep, RequestKind, RosterOrder, Source, Span, TextRequest, Token,
+    RefuseReason, ReplayStep, RequestKind, RosterOrder, Source, Span, StandbyNews, StandbyOrder,
+    TextRequest, Token,
 };
 use osier_status::{CommandError, PassedOn, SyncEvent};
 
@@ -59,6 +60,11 @@ pub enum Output {
     Notify {
         key: SessionKey,
         notice: Box<Notice>,
+    },
+    /// Tell the session that serves a standby what to say.
+    Announce {
+        key: SessionKey,
+        news: StandbyNews,
     },
     /// Send a message in a roster stream.
     Exchange {
@@ -235,6 +241,8 @@ pub enum Request {
     Subscription(Box<LogPrefix>, Option<Interest>),
     /// Bring a light node's cache up to date.
     Refresh(Box<RefreshOrder>),
+    /// Do without the refreshes of the topics that have not changed.
+    Standby(Vec<StandbyOrder>),
     /// Hand over a light node's entries.
     Delivery(Box<RefreshOrder>),
     /// Offer entries to a collector. `is_whole` says that they are a former sequencer's complete history.
@@ -250,6 +258,8 @@ pub(crate) struct Introduction {
     pub(crate) checkpoints: Option<Checkpoints>,
     pub(crate) text: TextRequest,
     pub(crate) addresses: Vec<String>,
+    /// The provider's last checkpoint, if a standby may stand in for this refresh.
+    pub(crate) last: Option<(Signed<Checkpoint>, Checkpoint)>,
 }
 
 /// Fetch a bucket's manifest and the entries that are missing. Takes a session's commands.

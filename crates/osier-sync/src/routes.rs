@@ -40,6 +40,10 @@ pub(crate) enum Side {
     Delivery,
     /// It serves a light node's refresh or delivery.
     Refresher,
+    /// It is a light node, and the stream stands in for refreshes and subscriptions of this and other topics.
+    StandbyClient,
+    /// It serves such a stream.
+    StandbyProvider,
     /// It offers entries to a sequencer.
     Offerer,
     /// It is the sequencer, and takes an offer.
@@ -74,6 +78,7 @@ impl Side {
             Request::Runs(_) => Self::RunClient,
             Request::Subscription(..) => Self::Subscriber,
             Request::Delivery(_) => Self::Delivery,
+            Request::Standby(_) => Self::StandbyClient,
             Request::Offer { .. } => Self::Offerer,
             Request::Roster(_) => Self::Roster,
         }
@@ -82,7 +87,7 @@ impl Side {
     /// How many sessions this node serves on this side, in all and to one peer.
     const fn places(self) -> (usize, usize) {
         match self {
-            Self::Publisher => (
+            Self::Publisher | Self::StandbyProvider => (
                 limit::SUBSCRIPTIONS_SERVED_MAX,
                 limit::SUBSCRIPTIONS_PER_PEER_MAX,
             ),

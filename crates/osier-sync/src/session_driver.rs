@@ -12,8 +12,8 @@ use osier_session::{
     Advance, ClientConfig, ClientSession, ExcerptProvider, ExcerptSession, FailureReason, Fault,
     FrameError, Hello, Message, Moved, Notice, OfferClient, OfferProvider, ProviderConfig,
     ProviderSession, RefreshClient, RefreshProvider, Refuse, RequestKind, RosterStream, RunSession,
-    Session, SessionOutput, SliceSession, Source, SubscriptionClient, SubscriptionProvider,
-    TokenSeal,
+    Session, SessionOutput, SliceSession, Source, StandbyClient, StandbyNews, StandbyProvider,
+    SubscriptionClient, SubscriptionProvider, TokenSeal,
 };
 
 use crate::{
@@ -55,6 +55,7 @@ impl SessionDriver {
                 Self::new(SubscriptionProvider::accept(config, &hello, now)?)
             }
             Some(RequestKind::Refresh) => Self::new(RefreshProvider::accept(config, &hello, now)?),
+            Some(RequestKind::Standby) => Self::new(StandbyProvider::accept(config, &hello, now)?),
             Some(RequestKind::Excerpt | RequestKind::Query | RequestKind::Values) => {
                 Self::new(ExcerptProvider::accept(config, &hello, now)?)
             }
@@ -88,6 +89,9 @@ impl SessionDriver {
             SessionInput::Command(SessionCommand::Exchange(message)) => {
                 self.machine.exchange(*message);
             }
+            SessionInput::Command(SessionCommand::Announce(news)) => {
+                self.machine.announce(news, now)
+            }
             SessionInput::Tick => self.machine.on_time(now),
             SessionInput::Work => _ = self.machine.work(now),
         }
@@ -95,40 +99,12 @@ impl SessionDriver {
 
     /// The next queued action. Never blocks.
     pub fn poll(&mut self) -> Option<SessionAction> {
-        let event = match self.machine.poll()? {
-            SessionOutput::Send(Message::Hello(hello)) => {
-                return Some(SessionAction::Send(match self.roster {
-                    Some(record) => Message::ClosedHello(Box::new((record, hello))),
-                    None => Message::Hello(hello),
-                }));
+        Some(match (self.machine.poll()?, self.roster) {
+            (SessionOutput::Send(Message::Hello(hello)), Some(record)) => {
+                SessionAction::Send(Message::ClosedHello(Box::new((record, hello))))
             }
-            SessionOutput::Send(message) => return Some(SessionAction::Send(message)),
-            SessionOutput::Started(started) => SessionEvent::Started {
-                session: started.session,
-                mode: started.mode,
-                summary: started.summary,
-                role: started.role,
-                token_unserviceable: started.token_unserviceable,
-            },
-            SessionOutput::Ingest(ingest) => SessionEvent::Ingest {
-                batch: ingest.batch,
-                entries: ingest.entries,
-                token: ingest.token,
-            },
-            SessionOutput::Progress { received, expected } => {
-                SessionEvent::Progress { received, expected }
-            }
-            SessionOutput::Peers(peers) => SessionEvent::Peers(peers),
-            SessionOutput::Checkpoints(checkpoints) => SessionEvent::Checkpoints(checkpoints),
-            SessionOutput::Appended(appended) => SessionEvent::Appended(appended),
-            SessionOutput::Notice(notice) => SessionEvent::Notice(notice),
-            SessionOutput::Refreshed(refreshed) => SessionEvent::Refreshed(refreshed),
-            SessionOutput::Archived(positions) => SessionEvent::Archived(positions),
-            SessionOutput::Roster(message) => SessionEvent::Roster(message),
-            SessionOutput::ClientEnded(end) => SessionEvent::ClientEnded(end),
-            SessionOutput::ProviderEnded(end) => SessionEvent::ProviderEnded(end),
-        };
-        Some(SessionAction::Report(event))
+            (output, _) => SessionAction::of(output),
+        })
     }
 
     /// Like [`Self::poll`], but uses `capacity` to produce an action if none is queued. May read
@@ -188,6 +164,7 @@ pub enum SessionCommand {
     Advance(Arc<Advance>),
     Notify(Box<Notice>),
     Exchange(Box<Exchange>),
+    Announce(StandbyNews),
 }
 
 #[derive(Debug)]
@@ -196,6 +173,45 @@ pub enum SessionAction {
     Send(Message),
     /// Pass this to the engine as [`crate::Input::Session`].
     Report(SessionEvent),
+}
+
+impl SessionAction {
+    fn of(output: SessionOutput) -> Self {
+        Self::Report(match output {
+            SessionOutput::Send(message) => return Self::Send(message),
+            SessionOutput::AtPlace(place, output) => match Self::of(*output) {
+                Self::Report(event) => SessionEvent::AtPlace(place, Box::new(event)),
+                send @ Self::Send(_) => return send,
+            },
+            SessionOutput::Standby(request, standby) => SessionEvent::Standby(request, standby),
+            SessionOutput::Reaffirmed(signed, time) => SessionEvent::Reaffirmed(signed, time),
+            SessionOutput::Recalled => SessionEvent::Recalled,
+            SessionOutput::Started(started) => SessionEvent::Started {
+                session: started.session,
+                mode: started.mode,
+                summary: started.summary,
+                role: started.role,
+                token_unserviceable: started.token_unserviceable,
+            },
+            SessionOutput::Ingest(ingest) => SessionEvent::Ingest {
+                batch: ingest.batch,
+                entries: ingest.entries,
+                token: ingest.token,
+            },
+            SessionOutput::Progress { received, expected } => {
+                SessionEvent::Progress { received, expected }
+            }
+            SessionOutput::Peers(peers) => SessionEvent::Peers(peers),
+            SessionOutput::Checkpoints(checkpoints) => SessionEvent::Checkpoints(checkpoints),
+            SessionOutput::Appended(appended) => SessionEvent::Appended(appended),
+            SessionOutput::Notice(notice) => SessionEvent::Notice(notice),
+            SessionOutput::Refreshed(refreshed) => SessionEvent::Refreshed(refreshed),
+            SessionOutput::Archived(positions) => SessionEvent::Archived(positions),
+            SessionOutput::Roster(message) => SessionEvent::Roster(message),
+            SessionOutput::ClientEnded(end) => SessionEvent::ClientEnded(end),
+            SessionOutput::ProviderEnded(end) => SessionEvent::ProviderEnded(end),
+        })
+    }
 }
 
 /// What [`SessionDriver::step`] may spend.
@@ -267,6 +283,9 @@ impl OpenSession {
             }
             Request::Refresh(order) | Request::Delivery(order) => {
                 SessionDriver::new(RefreshClient::new(config, *order, now)?)
+            }
+            Request::Standby(orders) => {
+                SessionDriver::new(StandbyClient::new(config, self.roster, orders, now))
             }
             Request::Offer { scope, .. } => {
                 SessionDriver::new(OfferClient::new(&config, scope, now)?)

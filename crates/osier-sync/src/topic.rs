@@ -30,6 +30,7 @@ mod reviews;
 mod rewrites;
 mod server;
 mod sessions;
+pub(crate) mod standby;
 mod status;
 mod subscribers;
 mod subscriptions;
@@ -41,7 +42,7 @@ use osier_core::{
     Entry, Instant, NodeId, NodeSecret, RecordHash, RefuseReason, TopicId, TopicKeys, Verified,
 };
 use osier_policy::Archived;
-use osier_session::{Appended, ClientEnd, Hello, RequestKind, RosterOrder};
+use osier_session::{Appended, ClientEnd, Hello, RequestKind, RosterOrder, TopicDigest};
 use osier_status::{BehindCause, CompletionDetail, SyncEvent, TopicState};
 use rand_chacha::ChaCha20Rng;
 use rand_core::Rng;
@@ -74,7 +75,8 @@ use crate::{
         reviews::Reviews,
         rewrites::Rewrites,
         server::{Inbound, respond},
-        sessions::{result::SessionResult, split},
+        sessions::{result::SessionResult, returning, split},
+        standby::{Question, Seating},
         status::next_step,
         subscribers::Subscribers,
         timelines::Timelines,
@@ -86,6 +88,7 @@ pub(crate) struct Topic {
     base: Base,
     completion: Completion,
     subscribers: Box<Subscribers>,
+    seating: Seating,
     gossiper: Gossiper,
     server: Inbound,
     offers: Offers,
@@ -103,6 +106,8 @@ pub(crate) enum TopicEvent {
     Timer(TopicTimer),
     /// From the topic's closed space.
     Space(Directive),
+    /// Another topic has found this lost archive as it had left it.
+    ArchiveReturned(NodeId),
 }
 
 impl Topic {
@@ -122,6 +127,7 @@ impl Topic {
             completion: Completion::new(&base, history, now.at),
             base,
             subscribers: Box::default(),
+            seating: Seating::default(),
             gossiper: Gossiper::default(),
             server: Inbound::default(),
             offers,
@@ -184,6 +190,9 @@ impl Topic {
                 cx,
             ),
             TopicEvent::Timer(timer) => self.on_timer(timer, cx),
+            TopicEvent::ArchiveReturned(archive) => {
+                returning::on_archive_returned(&mut self.base, &mut self.completion, archive, cx);
+            }
         }
         self.follow_up(cx);
     }
@@ -191,7 +200,11 @@ impl Topic {
     fn on_input(&mut self, input: Input, cx: &mut Context<'_>) {
         let (base, completion) = (&mut self.base, &mut self.completion);
         match input {
-            Input::Stop | Input::Close { .. } => self.stop(cx),
+            Input::Stop => self.stop(cx),
+            Input::Close { .. } => {
+                standby::recall_all(|_| true, cx);
+                self.stop(cx);
+            }
             Input::Publish { .. } | Input::SetValue { .. } | Input::PassOn { .. } => {
                 self.on_write(input, cx);
             }
@@ -351,10 +364,15 @@ impl Topic {
         hello: &Hello,
         cx: &mut Context<'_>,
     ) {
+        // The roster of a standby's client is compared for each of its topics.
+        let may_serve = match hello.kind() {
+            Some(RequestKind::Standby) => self.base.authority.admits(client),
+            _ => self.base.may_serve(client, named),
+        };
         if hello.kind() == Some(RequestKind::Offer) {
             self.collector
                 .on_offer(&self.base, ask, (client, named), hello, cx);
-        } else if !self.base.may_serve(client, named) {
+        } else if !may_serve {
             cx.push(Output::refusal(
                 ask,
                 hello,
@@ -611,8 +629,8 @@ impl Topic {
             (Side::Bucket, SessionEvent::Bucket(event)) => {
                 completion.on_read_event(base, stream, event, cx);
             }
-            // A roster stream belongs to the space.
-            (Side::Bucket | Side::Roster, _) => {}
+            // A roster stream belongs to the space, and a standby to the engine.
+            (Side::Bucket | Side::Roster | Side::StandbyClient | Side::StandbyProvider, _) => {}
         }
     }
 
@@ -624,7 +642,7 @@ impl Topic {
     ) {
         self.base
             .subscriptions
-            .on_update(node, appended.end.summary.state, cx.now);
+            .on_update(node, appended.end.summary.state, cx);
         let has_room = self.timelines.follow(&mut self.base, node, &appended, cx);
         self.base
             .clock
@@ -756,6 +774,7 @@ impl Topic {
 
         // 6. Subscribers hear the result, and the ledger is stored after the last checkpoint has been signed.
         self.subscribers.keep_up(base, completion, has_news, cx);
+        self.seating.keep_up(base, completion, has_news, cx);
         completion.history.store_ledger(base, cx);
     }
 
@@ -769,6 +788,15 @@ impl Topic {
 
     pub(crate) fn is_reconnecting(&self, routes: &Routes) -> bool {
         redial::is_reconnecting(&self.base, &self.completion.history, routes)
+    }
+
+    pub(crate) fn seat(
+        &mut self,
+        question: &Question,
+        cx: &mut Context<'_>,
+    ) -> Option<TopicDigest> {
+        self.seating
+            .seat(&self.base, &self.completion, question, cx)
     }
 
     pub(crate) fn archived(&self) -> Archived {

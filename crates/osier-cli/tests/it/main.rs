@@ -67,7 +67,7 @@ fn the_version_names_the_commit_and_the_formats() {
     assert_eq!(
         lines[2..],
         [
-            "formats:  wire 13, ticket 3, store 6, bucket 1, event index 4, search index 2",
+            "formats:  wire 14, ticket 3, store 6, bucket 1, event index 4, search index 2",
             "features: mdns, object-storage, port-mapping, search"
         ]
     );

@@ -132,6 +132,12 @@ impl Ledger {
         Some(&self.stores.latest(node)?.checkpoint)
     }
 
+    /// The same with its envelope.
+    pub fn latest_signed(&self, node: NodeId) -> Option<(&Signed<Checkpoint>, &Checkpoint)> {
+        let latest = self.stores.latest(node)?;
+        Some((latest.signed.as_ref()?, &latest.checkpoint))
+    }
+
     /// Until when this node is proven to have all that a node took. `None` if it knows no store.
     pub fn since(&self, node: NodeId) -> Option<Timestamp> {
         let since = self.stores.unreplaced(node).map(Store::proven_time).min()?;

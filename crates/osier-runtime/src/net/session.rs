@@ -41,6 +41,7 @@ const fn is_sent_to_many(command: &SessionCommand) -> bool {
         SessionCommand::Advance(_)
             | SessionCommand::Notify(_)
             | SessionCommand::Exchange(_)
+            | SessionCommand::Announce(_)
             | SessionCommand::Cancel(FailureReason::Restarting)
     )
 }

@@ -1,6 +1,8 @@
 //! The light node's side: verifies the marker, hands over what the provider lacks, and has the result
 //! stored. Nothing leaves the cache before the provider has it, or has been offered it.
 
+pub(super) mod rehearsal;
+
 use std::collections::BTreeSet;
 
 use osier_core::{
@@ -203,14 +205,7 @@ impl RefreshClient {
         {
             return Err(Violation::MarkerContent.into());
         }
-        self.progress = (0, Some(marker.entries));
-        self.channel.push(SessionOutput::Started(Started {
-            session: marker.session,
-            mode: marker.mode(),
-            role: marker.role,
-            summary: marker.summary,
-            token_unserviceable: false,
-        }));
+        self.report_start(&marker);
         self.state = State::Receiving(Box::new(Incoming {
             inventory,
             marker,
@@ -464,6 +459,17 @@ impl RefreshClient {
             .push(SessionOutput::Archived(upload.archived(&answered, me)));
         self.report_progress();
         Ok(self.upload(upload, conclusion, now)?)
+    }
+
+    fn report_start(&mut self, marker: &RefreshMarker) {
+        self.progress = (0, Some(marker.entries));
+        self.channel.push(SessionOutput::Started(Started {
+            session: marker.session,
+            mode: marker.mode(),
+            role: marker.role,
+            summary: marker.summary,
+            token_unserviceable: false,
+        }));
     }
 
     fn report_progress(&mut self) {

@@ -192,6 +192,12 @@ impl Inventory {
         })
     }
 
+    /// Whether the cache may have a Nostr deletion or a moderator's record. The store cannot tell what those erase.
+    pub(super) fn has_erasers(&self) -> bool {
+        let may_erase = |listed: &Listed| [Kind::NOSTR, Kind::MODERATION].contains(&listed.kind);
+        self.held.iter().any(may_erase)
+    }
+
     /// While nothing has changed outside the cache, the provider has lost nothing there, and each retraction has passed
     /// through the cache (`LGT-18`).
     fn doubts(
@@ -200,9 +206,7 @@ impl Inventory {
         leaving: &BTreeSet<&EntryHash>,
         surplus: &[Head],
     ) -> Doubts {
-        // The store cannot tell what a Nostr deletion or a moderator erases.
-        let may_erase = |listed: &Listed| [Kind::NOSTR, Kind::MODERATION].contains(&listed.kind);
-        let includes_own = has_changed || self.held.iter().any(may_erase);
+        let includes_own = has_changed || self.has_erasers();
         let lacked: BTreeSet<EntryHash> = surplus.iter().map(|place| place.hash).collect();
         let is_doubted = |listed: &&Listed| {
             let is_leaving = leaving.contains(&listed.hash);

@@ -221,7 +221,7 @@ impl RefreshProvider {
 }
 
 /// Describes the cache in `marker`, and returns the entries of the ranges that differ.
-fn compare(
+pub(super) fn compare(
     view: &dyn View,
     refresh: &Refresh,
     marker: &mut RefreshMarker,

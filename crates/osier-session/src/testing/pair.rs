@@ -373,6 +373,10 @@ impl Pair {
             | SessionOutput::Notice(_)
             | SessionOutput::Refreshed(_)
             | SessionOutput::Archived(_)
+            | SessionOutput::Standby(..)
+            | SessionOutput::AtPlace(..)
+            | SessionOutput::Reaffirmed(..)
+            | SessionOutput::Recalled
             | SessionOutput::Roster(_) => panic!("only a subscription reports this"),
             SessionOutput::Send(message) => self.transit(Direction::ToProvider, message),
             SessionOutput::Started(started) => self.started.push(started),
@@ -423,6 +427,10 @@ impl Pair {
             | SessionOutput::Notice(_)
             | SessionOutput::Refreshed(_)
             | SessionOutput::Archived(_)
+            | SessionOutput::Standby(..)
+            | SessionOutput::AtPlace(..)
+            | SessionOutput::Reaffirmed(..)
+            | SessionOutput::Recalled
             | SessionOutput::Roster(_) => panic!("only a subscription reports this"),
             SessionOutput::Send(message) => self.transit(Direction::ToClient, message),
             SessionOutput::Started(_) | SessionOutput::Progress { .. } => {}

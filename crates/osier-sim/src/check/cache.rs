@@ -73,6 +73,13 @@ impl World {
         caches.find_map(|node| self.cache_difference(*node, core.nodes[0], core.topic))
     }
 
+    /// For a story that has come to rest.
+    pub fn check_cache(&mut self, node: NodeIndex, archive: NodeIndex, topic: usize) {
+        if let Some(what) = self.cache_difference(node, archive, topic) {
+            self.fail(what);
+        }
+    }
+
     fn cache_difference(
         &self,
         node: NodeIndex,

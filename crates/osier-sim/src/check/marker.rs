@@ -17,6 +17,7 @@ impl World {
         let peer = transport.peer;
         let honest = !self.checks.is_liar(peer);
         match event {
+            SessionEvent::AtPlace(_, event) => self.check_session_end(node, transport, event),
             SessionEvent::Refreshed(_)
             | SessionEvent::ClientEnded(ClientEnd::Drained(_) | ClientEnd::Excerpted(_))
                 if self.checks.forged_streams.contains(&transport.stream) =>

@@ -28,6 +28,16 @@ impl Liar {
                     );
                 }))
             }
+            Message::StandbyMarker(signed) => {
+                Message::StandbyMarker(resigned(signed, signer, |marker| {
+                    let mut topics = TopicId::from_bytes(marker.digest);
+                    self.unbind(
+                        (&mut topics, &mut marker.requester, &mut marker.request),
+                        rng,
+                    );
+                    marker.digest = *topics.as_bytes();
+                }))
+            }
             Message::ExcerptEnd(signed) => {
                 Message::ExcerptEnd(resigned(signed, signer, |marker| {
                     self.unbind(
@@ -71,6 +81,7 @@ pub(super) const fn is_marker(message: &Message) -> bool {
         message,
         Message::Complete(_)
             | Message::RefreshMarker(_)
+            | Message::StandbyMarker(_)
             | Message::ExcerptEnd(_)
             | Message::QueryEnd(_)
     )

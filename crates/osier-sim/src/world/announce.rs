@@ -7,7 +7,8 @@ use std::{
 
 use osier_core::{Checkpoint, EntryHash, KeyCache, Role, Signed, TopicId, encode_canonical};
 use osier_session::{
-    Gossip, Lsn, Message, Notice, ReadEvent, decode_gossip, limit::GOSSIP_PAYLOAD_BYTES_MAX,
+    Gossip, Lsn, Message, Notice, ReadEvent, StandbyNews, decode_gossip,
+    limit::GOSSIP_PAYLOAD_BYTES_MAX, standby_session,
 };
 use osier_status::SyncEvent;
 use osier_sync::{Input, Output, SessionEvent, SessionKey};
@@ -98,6 +99,22 @@ impl World {
         }
     }
 
+    /// A standby that recalls nothing vouches for what is on its provider's disk now, like a session.
+    pub(super) fn note_standby_news(&mut self, index: NodeIndex, news: &StandbyNews) {
+        trace!(self, index, "-> {news:?}");
+        if let StandbyNews::Answer {
+            session, digests, ..
+        } = news
+        {
+            for (place, digest) in (0..).zip(digests) {
+                if let Some(digest) = digest {
+                    let session = standby_session(*session, place);
+                    self.checks.granted(index, digest.topic, session);
+                }
+            }
+        }
+    }
+
     pub(super) fn note_uploaded(&mut self, index: NodeIndex, checkpoint: &Signed<Checkpoint>) {
         self.record_signed(index, self.topic(0), &[id(checkpoint)]);
     }
@@ -114,6 +131,10 @@ impl World {
             Input::Session { key, event } => (*key, event),
             _ => return,
         };
+        let event = match event {
+            SessionEvent::AtPlace(_, event) => event,
+            event => event,
+        };
         match event {
             SessionEvent::Started { session, .. } => {
                 self.snapshot_announced(index, *session);
@@ -128,6 +149,7 @@ impl World {
                     self.meet(index, &checkpoints.own);
                 }
             }
+            SessionEvent::Reaffirmed(signed, _) => self.meet(index, signed),
             SessionEvent::Notice(Notice::Checkpoint(signed)) => self.hear(index, id(signed)),
             SessionEvent::Bucket(ReadEvent::Announced {
                 checkpoint: Some(signed),

@@ -104,6 +104,7 @@ impl World {
             | Output::Spinning { .. } => {
                 unreachable!("the driver handles these")
             }
+            Output::Announce { news, .. } => self.note_standby_news(index, &news),
             Output::Audience(audience) => self.confine_gossip(index, audience),
             Output::Roster { log, .. } => self.on_roster(index, &log),
             Output::JoinGossip {
@@ -194,8 +195,14 @@ impl World {
         if matches!(open.request, Request::Excerpt(..)) {
             self.meter.asked_for_excerpt(index);
         }
-        if !matches!(open.request, Request::Runs(_)) {
-            self.checks.asked(self.now, index, open.topic);
+        match &open.request {
+            Request::Runs(_) => {}
+            Request::Standby(orders) => {
+                for order in orders {
+                    self.checks.asked(self.now, index, order.keys.topic());
+                }
+            }
+            _ => self.checks.asked(self.now, index, open.topic),
         }
         let handshake = match self.index_of(provider) {
             Some(peer) if self.network.connections.contains_key(&pair(index, peer)) => 0,

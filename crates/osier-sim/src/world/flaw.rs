@@ -44,7 +44,7 @@ pub enum Flaw {
     EvictsPending,
     /// A subscription brings no values (`VAL-10`).
     DropsValues,
-    /// A request that the roster refuses is served. This one and the rest are the ways out of a closed space (`CLO-6`).
+    /// A request that the roster refuses is served. This one and the next four are the ways out of a closed space (`CLO-6`).
     AdmitsTheRemoved,
     /// A node opens a session with a device that it knows is removed.
     AsksTheRemoved,
@@ -53,6 +53,8 @@ pub enum Flaw {
     GossipsToAll,
     /// A removed device is sent all records.
     SendsAllRecords,
+    /// A topic on standby never hears that it has changed (`LGT-24`).
+    IgnoresRecalls,
 }
 
 impl World {
@@ -64,6 +66,14 @@ impl World {
     pub(super) fn flawed_input(&self, index: NodeIndex, mut input: Input) -> Option<Input> {
         match &mut input {
             Input::Slept { .. } if self.has_flaw(Flaw::NeverSleeps) => return None,
+            Input::Session {
+                event: SessionEvent::AtPlace(_, event),
+                ..
+            } if self.has_flaw(Flaw::IgnoresRecalls)
+                && matches!(**event, SessionEvent::Recalled) =>
+            {
+                return None;
+            }
             Input::Open(setup) if self.has_flaw(Flaw::ForgetsCheckpoints) => {
                 self.edit_ledger(index, setup, |ledger| {
                     let run = ledger.run();

@@ -46,6 +46,7 @@ mod shares;
 mod situation;
 mod slow;
 mod split;
+mod standby;
 mod stays_synced;
 mod storm;
 mod subscription;

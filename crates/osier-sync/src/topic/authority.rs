@@ -332,6 +332,7 @@ impl Authority {
             | Request::Runs(_)
             | Request::Subscription(..)
             | Request::Refresh(_)
+            | Request::Standby(_)
             | Request::Delivery(_) => self.admits(to),
         }
     }

@@ -31,6 +31,7 @@ use crate::{
         peers::evidence::Invalidation,
         sessions,
         sessions::result::SessionResult,
+        standby,
         timelines::Timelines,
         trust, writer,
     },
@@ -195,6 +196,7 @@ fn expel(base: &Base, cx: &mut Context<'_>) {
         let reason = FailureReason::Cancelled;
         cx.push(Output::CancelSession { key, reason });
     }
+    standby::recall_all(|client| !base.authority.admits(client), cx);
 }
 
 /// A request that is still being dialled names a record before the exclusion. A provider that lacks the exclusion would

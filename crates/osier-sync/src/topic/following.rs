@@ -13,7 +13,7 @@ use crate::{
         compat::Release,
         completion::Completion,
         light::{self, refresh},
-        sessions::result::SessionResult,
+        sessions::{follow, result::SessionResult},
         subscriptions::Upkeep,
     },
 };
@@ -34,6 +34,10 @@ pub(super) fn on_event(
         SessionEvent::Notice(notice) => {
             light::on_archive_notice(base, completion, notice, cx);
         }
+        SessionEvent::Recalled if base.is_stopping() => {
+            end(base, completion, node, SessionResult::Redundant, cx);
+        }
+        SessionEvent::Recalled => follow::leave_standby(base, node, cx),
         // A light node has no gossip to supply what polling would miss.
         SessionEvent::ClientEnded(ClientEnd::Refused { reason, .. })
             if subscription.interest().is_none() && reason != RefuseReason::Roster =>

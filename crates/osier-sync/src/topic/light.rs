@@ -18,8 +18,14 @@ use crate::{
     input::CommandId,
     output::{Output, Reply},
     topic::{
-        base::Base, commits::Origin, completion::Completion, history::History, mode::Light,
-        peers::evidence::Invalidation, sessions, sessions::result::SessionResult,
+        base::Base,
+        commits::Origin,
+        completion::Completion,
+        history::History,
+        mode::Light,
+        peers::evidence::Invalidation,
+        sessions,
+        sessions::{result::SessionResult, returning},
     },
 };
 
@@ -42,6 +48,7 @@ pub(super) fn tend(base: &mut Base, completion: &mut Completion, cx: &mut Contex
     if needs_replica(base, completion, cx) {
         return end_cache(base, &mut completion.history, cx);
     }
+    returning::leave_standbys(base, completion, cx);
     update_interests(base, cx);
     delivery::deliver_outbox(base, &completion.history, cx);
     refresh::refresh_if_due(base, completion, cx);

@@ -11,6 +11,8 @@ mod sources;
 pub(super) mod split;
 mod swarm;
 
+use std::collections::BTreeSet;
+
 use osier_core::{Instant, NodeId};
 use osier_session::{Demand, Keep};
 
@@ -37,6 +39,8 @@ pub(crate) struct Light {
     /// When the topic last began to turn into a replica.
     ending_since: Option<Instant>,
     can_read_buckets: bool,
+    /// The archives whose standby has not spared this topic the refresh that is still due.
+    recalled_by: BTreeSet<NodeId>,
 }
 
 #[derive(Debug)]
@@ -59,6 +63,7 @@ impl Light {
             readers: Vec::new(),
             ending_since: None,
             can_read_buckets: light.can_read_buckets,
+            recalled_by: BTreeSet::new(),
         }))
     }
 
@@ -91,7 +96,16 @@ impl Light {
         }
     }
 
-    pub(super) fn on_refresh_drained(&mut self, cx: &mut Context<'_>) {
+    pub(super) fn may_stand_by(&self, archive: NodeId) -> bool {
+        self.is_stored() && !self.cache.starts_over && !self.recalled_by.contains(&archive)
+    }
+
+    pub(super) fn note_recalled(&mut self, archive: NodeId) {
+        self.recalled_by.insert(archive);
+    }
+
+    pub(super) fn on_refresh_drained(&mut self, provider: NodeId, cx: &mut Context<'_>) {
+        self.recalled_by.remove(&provider);
         self.cache.starts_over = false;
         self.release_readers(cx);
     }

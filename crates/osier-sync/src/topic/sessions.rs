@@ -5,9 +5,10 @@
 pub(super) mod follow;
 pub(super) mod replay;
 pub(super) mod result;
+pub(super) mod returning;
 pub(super) mod split;
 
-use osier_core::{EntryHash, NodeId, Role, SessionId};
+use osier_core::{Checkpoint, EntryHash, NodeId, Role, SessionId, Signed, Timestamp};
 use osier_policy::{Outcome, Phase, silent_at};
 use osier_session::{
     Checkpoints, ClientEnd, FailureReason, Mode, RefuseReason, ReplayStep, Summary,
@@ -164,6 +165,7 @@ fn open_step(
         ),
         text,
         addresses: Vec::new(),
+        last: returning::last_checkpoint(base, &completion.history, provider, cx),
     };
     let start = SessionStart {
         key: base.open(provider, request, introduction, cx),
@@ -198,6 +200,23 @@ fn on_provider_checkpoints(
     let heard = completion.on_checkpoints(base, provider, opened, checkpoints, cx);
     if let Some(session) = base.peers.session_mut(provider) {
         session.set_checkpoint(heard);
+    }
+}
+
+fn on_reaffirmed(
+    base: &mut Base,
+    completion: &mut Completion,
+    provider: NodeId,
+    last: (Signed<Checkpoint>, Timestamp),
+    cx: &mut Context<'_>,
+) {
+    let session = base.peers.session_mut(provider);
+    let Some(opened) = session.map(|session| session.opened()) else {
+        return;
+    };
+    let heard = completion.on_reaffirmed(base, last, opened, cx);
+    if let Some(session) = base.peers.session_mut(provider) {
+        session.reaffirm(heard);
     }
 }
 
@@ -500,6 +519,10 @@ pub(super) fn on_event(
         SessionEvent::Checkpoints(checkpoints) => {
             on_provider_checkpoints(base, completion, peer, checkpoints, cx);
         }
+        SessionEvent::Reaffirmed(signed, time) => {
+            on_reaffirmed(base, completion, peer, (signed, time), cx);
+        }
+        SessionEvent::Recalled => returning::on_recalled(base, completion, peer, cx),
         SessionEvent::Started {
             session,
             mode,

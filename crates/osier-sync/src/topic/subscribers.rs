@@ -48,6 +48,8 @@ pub(crate) struct Subscriber {
     address: Option<String>,
     /// Rate limiter for its ephemeral items.
     ephemeral: TokenBucket,
+    /// Whether it has asked to begin with a checkpoint (`LGT-24`).
+    is_owed_checkpoint: bool,
 }
 
 impl Subscriber {
@@ -122,9 +124,16 @@ impl Subscribers {
             interest: None,
             address: None,
             ephemeral: TokenBucket::default(),
+            is_owed_checkpoint: false,
         };
         self.all.insert(key, subscriber);
         cx.push(Output::AdvanceSubscriber { key, to });
+    }
+
+    pub(super) fn owe_checkpoint(&mut self, key: SessionKey) {
+        if let Some(subscriber) = self.all.get_mut(&key) {
+            subscriber.is_owed_checkpoint = true;
+        }
     }
 
     pub(super) fn remove(&mut self, key: SessionKey) {
@@ -227,7 +236,7 @@ impl Subscribers {
         refreshed.insert(node, Some(standing));
     }
 
-    /// Sends a new subscriber a checkpoint if that of its refresh is outdated.
+    /// Sends a new subscriber a checkpoint if it has asked for one, or that of its refresh is outdated.
     fn announce_since_refresh(
         &mut self,
         base: &Base,
@@ -236,11 +245,13 @@ impl Subscribers {
         key: SessionKey,
         cx: &mut Context<'_>,
     ) {
-        let Some(told) = self.refreshed.remove(&node) else {
+        let is_owed = self.all.get(&key).is_some_and(|one| one.is_owed_checkpoint);
+        let told = self.refreshed.remove(&node);
+        if told.is_none() && !is_owed {
             return;
-        };
+        }
         let completeness = completion.completeness_for(base, node, cx.now);
-        if told != Some(completion.history.announcement(&completeness)) {
+        if is_owed || told.flatten() != Some(completion.history.announcement(&completeness)) {
             let signed = completion
                 .history
                 .sign_short_checkpoint(base, &completeness, cx);

@@ -7,7 +7,7 @@ mod lag;
 use std::collections::BTreeMap;
 
 use osier_core::{Instant, NodeId, StateHash};
-use osier_session::{Interest, LogPrefix, Notice};
+use osier_session::{Interest, LogPrefix, Notice, limit::NOTICES_WAITING_MAX};
 
 use self::lag::Lag;
 use crate::{context::Context, input::SessionKey, routes::Side};
@@ -44,6 +44,10 @@ pub(crate) struct Subscription {
     interest: Option<Interest>,
     /// The archive's latest state. Until it has answered, the stream can take no notices.
     state: Option<StateHash>,
+    /// The notices that wait for that. Beyond [`NOTICES_WAITING_MAX`], further ones are dropped.
+    unsent: Vec<Notice>,
+    /// Whether it has no stream of its own, and only hears from a standby that the log has grown (`LGT-22`).
+    is_standby: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -70,7 +74,27 @@ impl Subscription {
             feeds_cache,
             interest,
             state: None,
+            unsent: Vec::new(),
+            is_standby: false,
         }
+    }
+
+    /// The log ends at `start`, with this state.
+    pub(super) fn standby(
+        key: SessionKey,
+        start: LogPrefix,
+        state: StateHash,
+        now: Instant,
+    ) -> Self {
+        let mut standby = Self::new(key, start, now, true, None);
+        standby.lag.on_arrived(now);
+        standby.state = Some(state);
+        standby.is_standby = true;
+        standby
+    }
+
+    pub(super) const fn is_standby(&self) -> bool {
+        self.is_standby
     }
 
     pub(super) const fn feeds_cache(&self) -> bool {
@@ -106,10 +130,25 @@ impl Subscriptions {
         }
     }
 
-    pub(super) fn on_update(&mut self, archive: NodeId, state: StateHash, now: Instant) {
+    pub(super) fn on_update(&mut self, archive: NodeId, state: StateHash, cx: &mut Context<'_>) {
         if let Some(subscription) = self.by_archive.get_mut(&archive) {
-            subscription.lag.on_arrived(now);
+            subscription.lag.on_arrived(cx.now);
             subscription.state = Some(state);
+            for notice in std::mem::take(&mut subscription.unsent) {
+                cx.notify(subscription.key, notice);
+            }
+        }
+    }
+
+    /// Sends a notice as soon as the stream can take it.
+    pub(super) fn notify(&mut self, archive: NodeId, notice: Notice, cx: &mut Context<'_>) {
+        let Some(subscription) = self.by_archive.get_mut(&archive) else {
+            return;
+        };
+        if subscription.state.is_some() {
+            cx.notify(subscription.key, notice);
+        } else if subscription.unsent.len() < NOTICES_WAITING_MAX {
+            subscription.unsent.push(notice);
         }
     }
 
@@ -122,6 +161,7 @@ impl Subscriptions {
     ) {
         if let Some(subscription) = self.by_archive.get_mut(&archive)
             && subscription.state.is_some()
+            && !subscription.is_standby
             && subscription.interest.replace(interest) != Some(interest)
         {
             cx.notify(subscription.key, Notice::Interest(interest));
@@ -136,6 +176,12 @@ impl Subscriptions {
 
     pub(super) fn subscribed(&self) -> Vec<NodeId> {
         self.by_archive.keys().copied().collect()
+    }
+
+    pub(super) fn on_standby(&self) -> Vec<NodeId> {
+        let all = self.by_archive.iter();
+        let standbys = all.filter(|(_, subscription)| subscription.is_standby);
+        standbys.map(|(archive, _)| *archive).collect()
     }
 
     pub(super) fn feeds_cache(&self, node: NodeId) -> bool {
@@ -185,6 +231,10 @@ impl Subscriptions {
                 cx.is_routed(subscription.key, Side::Subscriber),
                 "a subscription can end"
             );
+            assert!(
+                subscription.is_standby || !cx.held_standbys.has(subscription.key),
+                "only a standby's subscription lacks a stream"
+            );
         }
     }
 }
@@ -208,7 +258,9 @@ mod tests {
             archive,
             Subscription::new(SessionKey(1), start, at(0), false, None),
         );
-        all.on_update(archive, StateHash::empty(), at(0));
+        let mut fixture = Fixture::new(MEMBER, Writing::Open);
+        fixture.now.at = at(0);
+        all.on_update(archive, StateHash::empty(), &mut fixture.cx());
         (all, archive)
     }
 

@@ -24,6 +24,7 @@ use crate::{
         history::History,
         links::redial,
         message_clock::is_dated_in_order,
+        sessions::follow,
         subscribers::Subscribers,
     },
 };
@@ -216,8 +217,8 @@ pub(super) fn send_ephemeral(
     item: Bytes,
     cx: &mut Context<'_>,
 ) {
-    let mut subscriptions: Vec<_> = subscribers.listeners().collect();
-    subscriptions.extend(base.home().and_then(|home| base.subscriptions.key(home)));
+    let listeners: Vec<_> = subscribers.listeners().collect();
+    let home = base.home();
     if let Some(refusal) = base
         .authority
         .roster()
@@ -227,19 +228,21 @@ pub(super) fn send_ephemeral(
     }
     let passed = if item.len() > EPHEMERAL_BYTES_MAX {
         PassedOn::TooLarge
-    } else if base.peers.neighbors() == 0 && subscriptions.is_empty() {
+    } else if base.peers.neighbors() == 0 && listeners.is_empty() && home.is_none() {
         PassedOn::Alone
     } else if !base.broadcaster.admit_ephemeral(cx.now) {
         PassedOn::TooMany
     } else {
-        for key in subscriptions {
-            cx.notify(
-                key,
-                Notice::Ephemeral {
-                    kind,
-                    item: item.clone(),
-                },
-            );
+        let notice = || Notice::Ephemeral {
+            kind,
+            item: item.clone(),
+        };
+        for key in listeners {
+            cx.notify(key, notice());
+        }
+        if let Some(home) = home {
+            follow::leave_standby(base, home, cx);
+            base.subscriptions.notify(home, notice(), cx);
         }
         if base.peers.neighbors() > 0 {
             let fits = base.broadcaster.send(Gossip::Ephemeral { kind, item }, cx);

@@ -29,7 +29,7 @@ impl Payload for Note {
     const WHAT: &'static str = "note";
 }
 
-const DOMAINS: [Domain; 48] = [
+const DOMAINS: [Domain; 50] = [
     Domain::EntryHash,
     Domain::EntrySignature,
     Domain::Item,
@@ -78,6 +78,8 @@ const DOMAINS: [Domain; 48] = [
     Domain::LinkSigning,
     Domain::LinkProof,
     Domain::Hosting,
+    Domain::Standby,
+    Domain::StandbyDigest,
 ];
 
 /// ENV-2, ENV-3, ENV-203: contexts, canonical form and verification failures.

@@ -30,12 +30,13 @@ fn message_vectors_hold() {
     vectors.extend(super::refresh::audit_messages());
     vectors.extend(excerpt::counts_and_replies());
     vectors.extend(super::refresh::screen_messages());
+    vectors.extend(super::refresh::standby_messages());
     let names: Vec<String> = vectors.iter().map(name_of).collect();
     let kinds: std::collections::BTreeSet<&str> = names
         .iter()
         .map(|name| name.split(',').next().unwrap_or_default())
         .collect();
-    assert_eq!(kinds.len(), 41, "every variant has a vector");
+    assert_eq!(kinds.len(), 44, "every variant has a vector");
     vectors.extend(bad());
     file.list("messages", vectors, &judge);
     file.list("frames", frames(), &judge_frame);

@@ -1,7 +1,7 @@
 //! The messages of a refresh (LGT-5, LGT-6, LGT-8), for `message.json`.
 
 use osier_core::testing::{secret, topic};
-use osier_session::{Receipt, RefreshMarker};
+use osier_session::{Receipt, RefreshMarker, StandbyMarker};
 use serde_json::Value;
 
 use super::{
@@ -119,4 +119,31 @@ pub(super) fn screen_messages() -> Vec<Value> {
         .field("its place", [0])
         .field("none is added", [0]);
     vec![vector("Screen", &request), vector("ScreenChange", &change)]
+}
+
+/// LGT-22.
+pub(super) fn standby_messages() -> Vec<Value> {
+    let standby = kind(41)
+        .field("no roster", [0])
+        .field("two tags", [2])
+        .field("prefix", [0x70; 2])
+        .field("proof", [0x9f; 4])
+        .field("prefix", [0x71; 2])
+        .field("proof", [0x9e; 4]);
+    let marker = Fields::default()
+        .field("session", [0x55; 16])
+        .field("requester", secret(1).node_id().as_bytes())
+        .field("request", [0x4e; 16])
+        .field("time", varint(1_700_000_002_000))
+        .field("one is recalled", [1])
+        .field("its place", [1])
+        .field("digest", [0xd1; 32]);
+    vec![
+        vector("Standby", &standby),
+        vector(
+            "StandbyMarker",
+            &kind(42).then(&enveloped::<StandbyMarker>(&marker)),
+        ),
+        vector("Recall", &kind(43).field("place", varint(300))),
+    ]
 }

@@ -58,6 +58,7 @@ fn trial_of(flaw: Flaw) -> Trial {
         Flaw::DropsUpdates => Trial::Story(light, watch_changes, "LacksMessageOf"),
         Flaw::DropsRetractions => Trial::Story(light, watch_changes, "ShowsTextRetractedAt"),
         Flaw::DropsValues => Trial::Story(light, watch_changes, "Value(Lacks"),
+        Flaw::IgnoresRecalls => Trial::Story(light, return_unseen, "the cache of n1 lacks"),
         Flaw::EvictsPending => {
             Trial::Story(light, write_during_a_refresh, "which no archive has stored")
         }
@@ -108,6 +109,20 @@ fn watch_changes(world: &mut World) {
     world.run_for(2 * SEC);
     world.retract(ARCHIVE, 0, newest);
     world.set_value((ARCHIVE, 0), None, "day", Some("Friday"));
+}
+
+/// The second visit evicts the records that the first has brought, so the third finds no change.
+fn return_unseen(world: &mut World) {
+    for _ in 0..2 {
+        world.start(MEMBER);
+        world.run_for(8 * SEC);
+        world.stop(MEMBER);
+    }
+    world.start(MEMBER);
+    world.run_for(SEC);
+    world.publish(ARCHIVE, 0, 1);
+    world.run_for(5 * SEC);
+    world.check_cache(MEMBER, ARCHIVE, 0);
 }
 
 /// The request is on its way after one round trip, and is answered after two.

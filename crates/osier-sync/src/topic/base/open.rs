@@ -1,7 +1,7 @@
 //! Which streams this node opens and grants (`CLO-6`). The driver guards gossip.
 
 use osier_core::{NodeId, RecordHash, RefuseReason, RequestId, Role};
-use osier_session::ClientEnd;
+use osier_session::{ClientEnd, RefreshOrder, StandbyOrder};
 
 use crate::{
     context::Context,
@@ -82,7 +82,7 @@ impl Base {
             .authority
             .log()
             .filter(|_| !matches!(request, Request::Roster(_)));
-        cx.push(Output::OpenSession(OpenSession {
+        let open = OpenSession {
             key,
             topic: self.id(),
             keys: self.keys.clone(),
@@ -96,7 +96,19 @@ impl Base {
             checkpoints: introduction.checkpoints,
             text: introduction.text,
             roster: log.map(|log| log.roster().last_decision()),
-        }));
+        };
+        match (introduction.last, &open.request) {
+            (Some(last), Request::Refresh(refresh)) => {
+                let order = StandbyOrder {
+                    keys: self.keys.clone(),
+                    refresh: RefreshOrder::clone(refresh),
+                    checkpoints: open.checkpoints.clone(),
+                    last,
+                };
+                cx.held_standbys.gather(open, order, cx.now);
+            }
+            _ => cx.push(Output::OpenSession(open)),
+        }
         key
     }
 

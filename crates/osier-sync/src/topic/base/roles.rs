@@ -121,10 +121,16 @@ impl Base {
         let order = |node: &NodeId| {
             (
                 !self.peers.has_said_complete(*node),
-                Domain::Home.hash(&[self.me.as_bytes(), node.as_bytes()]),
+                home_rank(self.me, *node),
             )
         };
         archives.into_iter().min_by_key(order)
+    }
+
+    /// Whether this archive is a member's home, if that reaches all archives and they are complete.
+    pub(crate) fn is_home_of(&self, member: NodeId) -> bool {
+        let mut archives = self.peers.keys().filter(|node| self.keeps_entries(**node));
+        archives.all(|other| home_rank(member, self.me) <= home_rank(member, *other))
     }
 
     pub(crate) fn interest_in(&self, node: NodeId) -> Option<Interest> {
@@ -182,4 +188,8 @@ impl Base {
         }
         self.own.last()
     }
+}
+
+fn home_rank(member: NodeId, archive: NodeId) -> [u8; 32] {
+    Domain::Home.hash(&[member.as_bytes(), archive.as_bytes()])
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use osier_core::{Checkpoint, Instant, NodeId, Role, Signed};
+use osier_core::{Checkpoint, Instant, NodeId, Role, Signed, Timestamp};
 use osier_policy::{Heard, Outcome, TrustList};
 use osier_session::Checkpoints;
 use osier_status::BehindCause;
@@ -25,6 +25,19 @@ impl Completion {
         let own = Arc::new(self.on_passed_on(base, peer, checkpoints, cx)?);
         self.present(base, &own, opened, cx);
         Some(own)
+    }
+
+    /// The same for a standby, which says at `time` that its provider's last checkpoint still holds.
+    pub(crate) fn on_reaffirmed(
+        &mut self,
+        base: &mut Base,
+        (signed, time): (Signed<Checkpoint>, Timestamp),
+        opened: Instant,
+        cx: &mut Context<'_>,
+    ) -> Option<Arc<Heard>> {
+        let heard = Arc::new(verify(base, signed, cx)?);
+        self.present_at(base, (&heard, time), opened, cx);
+        Some(heard)
     }
 
     /// The same for an answer outside a session. It announces entries like any checkpoint
@@ -112,6 +125,17 @@ impl Completion {
         opened: Instant,
         cx: &mut Context<'_>,
     ) {
+        self.present_at(base, (heard, heard.checkpoint.time), opened, cx);
+    }
+
+    /// `time` is what the peer's clock has shown meanwhile.
+    fn present_at(
+        &mut self,
+        base: &mut Base,
+        (heard, time): (&Arc<Heard>, Timestamp),
+        opened: Instant,
+        cx: &mut Context<'_>,
+    ) {
         let is_fresh = opened >= base.awake_since();
         let peer = base.peer_mut(heard.node, cx.now);
         let is_reached = peer.is_reached();
@@ -133,8 +157,7 @@ impl Completion {
             self.fall_behind(base, BehindCause::NewProvider, cx);
         }
         if is_fresh {
-            base.clock
-                .read(heard.node, heard.checkpoint.time, opened, cx.now);
+            base.clock.read(heard.node, time, opened, cx.now);
         }
         self.history.meet(base, heard, is_fresh);
     }

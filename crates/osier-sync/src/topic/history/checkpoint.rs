@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use osier_core::{
     Checkpoint, Completeness, Currency, Instant, NodeId, NodeSecret, Sequel, Signed, Timestamp,
-    limit::CHECKPOINT_TIPS_MAX,
+    Tips, limit::CHECKPOINT_TIPS_MAX,
 };
 use osier_policy::state_declaration;
 use osier_session::{Checkpoints, LogEnd, Lsn, limit::CHECKPOINTS_PASSED_ON_MAX};
@@ -97,6 +97,23 @@ impl History {
         completeness: &Completeness,
         wall: Timestamp,
     ) -> Checkpoint {
+        self.ledger.next_sequence();
+        Checkpoint {
+            tips: base
+                .commits
+                .tips()
+                .list(base.commits.held().last, CHECKPOINT_TIPS_MAX),
+            ..self.describe(base, completeness, wall)
+        }
+    }
+
+    /// What a checkpoint would say now, without tips or a new number.
+    pub(crate) fn describe(
+        &self,
+        base: &Base,
+        completeness: &Completeness,
+        wall: Timestamp,
+    ) -> Checkpoint {
         let time = base.commits.reported_until(wall);
         let complete_until = if completeness.is_complete() {
             Some(self.ledger.proven_until(time))
@@ -110,15 +127,12 @@ impl History {
             run_start: self.ledger.run().position,
             version: osier_core::Version {
                 position: base.commits.held().last.get(),
-                sequence: self.ledger.next_sequence(),
+                sequence: self.ledger.sequence(),
             },
             time,
             set: base.commits.held().summary.set,
             state: base.commits.held().summary.state,
-            tips: base
-                .commits
-                .tips()
-                .list(base.commits.held().last, CHECKPOINT_TIPS_MAX),
+            tips: Tips::default(),
             currency: currency(completeness),
             complete_until,
             covers: self.ledger.covers(base.answers_as_archive()),

@@ -51,6 +51,8 @@ pub(crate) struct OutboundSession {
     pub(super) opened_wall: Timestamp,
     /// The provider's own checkpoint, unless it is an older release.
     pub(super) checkpoint: Option<Arc<Heard>>,
+    /// Whether that is an earlier one, which a standby has said still holds.
+    pub(super) is_reaffirmed: bool,
     /// It asks for the missing text of entries after this position.
     pub(super) text_after: Lsn,
     pub(super) reported: EventThrottle,
@@ -127,6 +129,15 @@ impl OutboundSession {
 
     pub(crate) fn set_checkpoint(&mut self, heard: Option<Arc<Heard>>) {
         self.checkpoint = heard;
+    }
+
+    pub(crate) fn reaffirm(&mut self, heard: Option<Arc<Heard>>) {
+        self.checkpoint = heard;
+        self.is_reaffirmed = true;
+    }
+
+    pub(crate) const fn is_reaffirmed(&self) -> bool {
+        self.is_reaffirmed
     }
 
     pub(crate) fn count_received(&mut self, entries: &[Verified<Entry>]) {
@@ -272,6 +283,7 @@ impl Peer {
             is_crawling: false,
             opened_wall: wall,
             checkpoint: None,
+            is_reaffirmed: false,
             text_after: start.text_after,
             reported: EventThrottle::default(),
             storing: 0,

@@ -1,4 +1,4 @@
-//! Admits the requests of other nodes for excerpts, runs, subscriptions and refreshes.
+//! Admits the requests of other nodes for excerpts, runs, subscriptions, refreshes and standbys.
 //!
 //! Such a request compares no histories. So it neither replaces a session with the same node nor
 //! yields to one, and its client is not remembered.
@@ -14,7 +14,7 @@ use crate::{
     output::{AdmitSession, Output},
     routes::Side,
     topic::{
-        base::Base, commits::Origin, completion::Completion, history::History,
+        base::Base, commits::Origin, completion::Completion, history::History, standby,
         subscribers::Subscribers,
     },
 };
@@ -31,6 +31,7 @@ pub(crate) fn on_question(
     let side = match hello.kind() {
         Some(RequestKind::Subscription) => Side::Publisher,
         Some(RequestKind::Refresh) => Side::Refresher,
+        Some(RequestKind::Standby) => Side::StandbyProvider,
         _ => Side::Responder,
     };
     if let Some((reason, wait_ms)) = refusal(base, &completion.history, client, side, cx) {
@@ -41,6 +42,10 @@ pub(crate) fn on_question(
         completion.history.remember_role(base, client, Role::Replay);
     }
     let key = cx.serve(side, asker(base, client));
+    if side == Side::StandbyProvider {
+        let admission = AdmitSession::without_marker(ask, key, base.keys().clone());
+        return cx.push(Output::AdmitSession(admission));
+    }
     let session = SessionId::from_bytes(cx.random_bytes());
     let completeness = completion.completeness_for(base, client, cx.now);
     let mut peers = Vec::new();
@@ -96,7 +101,11 @@ pub(crate) fn on_question(
         upload_max: None,
     }));
     if side == Side::Publisher {
+        standby::recall(client, cx);
         subscribers.add(base, &completion.history, client, key, cx);
+        if hello.token.is_some() {
+            subscribers.owe_checkpoint(key);
+        }
     }
 }
 

@@ -126,6 +126,7 @@ pub(super) fn on_session_end(
     let was_reported = matches!(peer.outcome(), Outcome::Lost | Outcome::Silent { .. });
     let has_drained = matches!(result, SessionResult::Drained(_));
     let degraded = conclude(base, completion, provider, Some(&session), result, cx);
+    cx.held_standbys.forget(session.key());
     let peer = base.peer_mut(provider, cx.now);
     let outcome = match *peer.outcome() {
         // The session drained, but `drained` discarded its evidence as outdated.
