@@ -90,7 +90,7 @@ impl SessionDriver {
                 self.machine.exchange(*message);
             }
             SessionInput::Command(SessionCommand::Announce(news)) => {
-                self.machine.announce(news, now)
+                self.machine.announce(news, now);
             }
             SessionInput::Tick => self.machine.on_time(now),
             SessionInput::Work => _ = self.machine.work(now),

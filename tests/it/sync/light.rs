@@ -255,6 +255,19 @@ fn a_light_member_is_a_replay_node_until_its_archive_is_upgraded() {
 }
 
 /// LGT-10. The keys decide each member's home. They are fixed, because chance spreads a dozen unevenly.
+/// `LGT-22`.
+#[test]
+#[ignore = "needs a release"]
+fn a_light_member_returns_to_an_archive_without_standbys() {
+    for program in Release::programs(Release::V0_3..) {
+        let owner = new_owner(&program);
+        let member = Node::start_in(light_member(&owner).stop());
+        member.until_state(TOPIC, is_synced);
+        owner.ok(&["publish", TOPIC, "--text", "after the return"]);
+        wait_until("the message", || entries(&member) == entries(&owner));
+    }
+}
+
 #[test]
 #[ignore = "takes long"]
 fn members_spread_over_three_archives_and_lose_nothing_with_one() {

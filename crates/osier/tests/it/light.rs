@@ -71,6 +71,46 @@ async fn all_caches_share_one_budget_and_timelines_reach_beyond_it() {
     assert_eq!((update.messages.len(), update.status.unproven), (100, None));
 }
 
+/// `LGT-22`.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_return_takes_no_stream_for_each_topic_and_misses_no_message() {
+    const TOPICS: u64 = 12;
+    let folder = tempfile::tempdir().unwrap();
+    let builder = |name| Osier::builder().data_dir(folder.path().join(name));
+    let owner = builder("owner").open().await.unwrap();
+    let member = builder("member").open().await.unwrap();
+    let mut topics = Vec::new();
+    for number in 0..TOPICS {
+        let topic = owner.create_topic(&number.to_string()).await.unwrap();
+        write(&topic, 1).await;
+        let ticket = topic.ticket().unwrap();
+        let light = member.join_with(&ticket, JoinOptions::new().light()).await;
+        until_synced(&light.unwrap()).await;
+        topics.push(topic);
+    }
+    member.shutdown().await;
+    write(&topics[0], 1).await;
+
+    let member = builder("member").open().await.unwrap();
+    for topic in &topics {
+        until_synced(&member.topic(topic.id()).unwrap()).await;
+    }
+    // A refresh and a subscription for each would be twice as many. On a busy machine, each may need a standby of its own.
+    let streams = member.metrics().unwrap().sessions_opened;
+    assert!(streams <= TOPICS + 2, "{streams} streams");
+
+    write(&topics[1], 1).await;
+    let have_arrived = async {
+        for topic in &topics[..2] {
+            let light = member.topic(topic.id()).unwrap();
+            while light.info().await.unwrap().entries < 2 {
+                sleep(Duration::from_millis(10)).await;
+            }
+        }
+    };
+    timeout(Duration::from_mins(1), have_arrived).await.unwrap();
+}
+
 pub(crate) async fn until_synced(topic: &Topic) {
     let is_synced = async {
         while topic

@@ -59,7 +59,7 @@ fn cost(world: &mut World, topics: usize, step: impl FnOnce(&mut World)) -> u64 
     world.run_for(40 * SEC);
     no_violation(world);
     for topic in 0..topics {
-        let state = world.state(LIGHT, topic).unwrap();
+        let state = world.state(LIGHT, topic).expect("it runs");
         assert_eq!(state.phase, TopicPhase::Synced, "topic {topic}");
     }
     traffic(world) - before
@@ -73,7 +73,12 @@ fn on_standby(other: NodeSpec) -> World {
 }
 
 fn has_newest(world: &World, topic: usize) -> bool {
-    let newest = |node| world.read_log(node, topic, Lsn::START).pop().unwrap().1;
+    let newest = |node| {
+        world
+            .read_log(node, topic, Lsn::START)
+            .pop()
+            .map(|(_, hash)| hash)
+    };
     newest(LIGHT) == newest(ARCHIVE)
 }
 
