@@ -81,6 +81,7 @@ async function press(page, name) {
 async function assertRefused(page, link, reason) {
   await follow(page, link);
   await page.locator("#status[data-state=failed]", { hasText: reason }).waitFor();
+  await page.getByLabel("Paste your invite").waitFor();
 }
 
 async function assertAccessible(page) {
@@ -169,6 +170,7 @@ test("the chat", LIMIT, async (t) => {
     await two.locator("#messages li article").last().hover();
     await buttons.filter({ hasText: "😂" }).click();
     await one.getByRole("button", { name: "😂 1" }).waitFor();
+    one.once("dialog", (dialog) => dialog.accept());
     await one.keyboard.press("Enter");
     await untilLast(one, "This message was retracted.");
     await untilLast(two, "This message was retracted.");
@@ -247,6 +249,7 @@ test("the chat", LIMIT, async (t) => {
     two.once("dialog", (dialog) => dialog.accept("edited on the laptop"));
     await press(two, "Edit");
     await untilLast(one, "edited on the laptop");
+    two.once("dialog", (dialog) => dialog.accept());
     await press(two, "Retract");
     await untilLast(one, "This message was retracted.");
     await say(two, "from the laptop");
@@ -276,6 +279,7 @@ test("the chat", LIMIT, async (t) => {
 
   await t.test("an admin retracts any message, removes a member, and invites", async () => {
     assert.equal(await two.locator("#members li button:not([hidden])").count(), 0);
+    one.once("dialog", (dialog) => dialog.accept());
     await press(one, "Retract");
     await untilLast(two, "This message was retracted.");
 
@@ -365,6 +369,11 @@ test("the chat on a phone", LIMIT, async (t) => {
 
     await page.getByRole("button", { name: "Back to the channel" }).click();
     assert.equal(await page.inputValue("#text"), "for the channel");
+    await page.reload();
+    await until(
+      "the draft is back",
+      async () => (await page.inputValue("#text")) === "for the channel",
+    );
     await page.getByRole("button", { name: "2 replies" }).click();
     await general.retract(question.hash);
     await page.locator("#thread", { hasText: "This message was retracted." }).waitFor();
@@ -403,6 +412,14 @@ test("the chat on a phone", LIMIT, async (t) => {
     replacement.once("dialog", (dialog) => dialog.accept());
     await pressInMembers(replacement, "Sign out my other devices");
     await page.locator("#notice", { hasText: "has been removed" }).waitFor();
+
+    await page.keyboard.press("Escape");
+    await page.keyboard.press("Escape");
+    await page.getByRole("link", { name: "Paste a link to return" }).click();
+    await page.getByLabel("Paste your invite").fill(link);
+    await page.getByRole("button", { name: "Join" }).click();
+    await untilStatus(page, "proven");
+    assert.equal(await page.textContent("#notice"), "");
   });
 
   await t.test("a moderator removes a spammer with its 5,000 messages", async (t) => {
@@ -422,6 +439,68 @@ test("the chat on a phone", LIMIT, async (t) => {
     await untilLast(moderator, "agreed");
     await untilStatus(moderator, "proven");
     assert(!(await texts(moderator)).includes("spam"));
+  });
+});
+
+test("the chat under a finger", LIMIT, async (t) => {
+  const { node } = await Archive.of(t, 0);
+  const club = await node.createSpace("club", { closed: true });
+  const general = await club.createTopic("general");
+  const name = "W".repeat(32);
+  await general.set("profile", "name", name);
+  await general.publish("welcome");
+  const { node: spammer } = await Archive.of(t, 0);
+  const spammed = (await spammer.joinSpace(await club.invite())).topic("general");
+  await spammed.set("profile", "name", name);
+  await spammer.publish(spammed.id, ...Array(200).fill("spam"));
+  const phone = await visitor(t, { viewport: { width: 360, height: 640 }, hasTouch: true });
+  const page = await openChat(phone, `${site.origin}/#${await club.deviceLink()}`);
+  const questions = [];
+  page.on("dialog", (dialog) => {
+    questions.push(dialog.message());
+    return dialog.dismiss();
+  });
+  await untilLast(page, "spam");
+
+  await t.test("the newest message stays in view when long names arrive", async () => {
+    await page.reload();
+    await page
+      .locator("#messages b", { hasText: `${name} (` })
+      .last()
+      .waitFor({ state: "attached" });
+    await general.publish("the newest");
+    await untilLast(page, "the newest");
+    const toEnd = (list) => list.scrollHeight - list.scrollTop - list.clientHeight;
+    await until("it is in view", async () => (await page.locator("#history").evaluate(toEnd)) < 4);
+  });
+
+  await t.test("a tap only selects a message, and a retraction asks first", async () => {
+    const { x, y, width, height } = await last(page).locator(".retract").boundingBox();
+    await page.touchscreen.tap(x + width / 2, y + height / 2);
+    await page.locator(".selected").waitFor();
+    assert.deepEqual(questions, []);
+    await assertAccessible(page);
+    await last(page).getByRole("button", { name: "Retract" }).tap();
+    await until("it has asked", () => questions.length === 1);
+    await untilLast(page, "the newest");
+  });
+
+  await t.test("a message leads to its author, also after that was removed", async () => {
+    const spam = page.locator("#messages li", { hasText: "spam" }).last();
+    await spam.locator(".text").tap();
+    await spam.getByRole("button", { name: "Remove author" }).tap();
+    assert.equal(await page.textContent("#removal blockquote"), "spam");
+    await page.getByRole("button", { name: "Remove the member" }).tap();
+    await untilMembers(page, ["owner, 2 devices"]);
+
+    if (!(await spam.evaluate((row) => row.matches(".selected"))))
+      await spam.locator(".text").tap();
+    await spam.getByRole("button", { name: "Remove author" }).tap();
+    await page.getByRole("button", { name: "Remove the member" }).tap();
+    await until(
+      "the spam is gone",
+      async () => (await texts(page)).join() === "welcome,the newest",
+    );
   });
 });
 

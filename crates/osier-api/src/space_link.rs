@@ -78,13 +78,13 @@ impl LinkPreview {
             _ if joined => "This device is in that space already, so the link would not be used.",
             Some(SpaceLinkKind::Invite) => "This invite makes you a new member.",
             Some(SpaceLinkKind::Device) => {
-                "This link makes this device one of its maker's, who can act for it. Use it only if you have made it yourself."
+                "This device link signs this device in as the member who made it. Use it only if you have made it yourself."
             }
             Some(SpaceLinkKind::Recovery) => {
                 "This recovery link signs this device in as its member. Use it only if it is your own."
             }
             None => {
-                "This link is from an earlier release. It either makes you a new member, or makes this device one of its maker's."
+                "This link is from an earlier release. It either makes you a new member, or signs this device in as the member who made it."
             }
         };
         Self {

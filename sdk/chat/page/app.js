@@ -34,6 +34,7 @@ let drawBadges = () => {};
 
 let hasFailed = false;
 
+find("#problem", HTMLElement).onclick = () => showProblem("");
 addEventListener("hashchange", () => location.reload());
 main().catch((error) => {
   hasFailed = true;
@@ -103,6 +104,7 @@ function listChannels(space, me) {
 function openChannel(topic, me, thread) {
   for (const [id, button] of buttons) button.ariaCurrent = String(id === topic.id);
   drawBadges();
+  buttons.get(topic.id)?.scrollIntoView({ block: "nearest", inline: "nearest" });
   find("#channel", HTMLElement).textContent = `# ${topic.name}`;
   const placeholder = thread ? `Reply in #${topic.name}` : `Message #${topic.name}`;
   find("#text", HTMLTextAreaElement).placeholder = placeholder;

@@ -1,4 +1,4 @@
-// The text box. A draft belongs to its channel or thread, so that it is never sent to another.
+// The text box. A draft belongs to its channel or thread, so that it is never sent to another. It survives a reload.
 
 import { find, showProblem } from "./dom.js";
 
@@ -6,9 +6,6 @@ import { find, showProblem } from "./dom.js";
 
 const form = find("#composer", HTMLFormElement);
 const input = find("#text", HTMLTextAreaElement);
-
-/** @type {Map<string, string>} Those that are not in the box. */
-const drafts = new Map();
 
 /** @type {string | undefined} Whose draft is in the box. */
 let shown;
@@ -28,15 +25,15 @@ form.addEventListener("submit", (event) => event.preventDefault());
  * @param {AbortSignal} signal
  */
 export function showComposer(topic, thread, signal) {
-  const key = `${topic.id} ${thread}`;
+  const key = `draft ${topic.id} ${thread}`;
   shown = key;
-  input.value = drafts.get(key) ?? "";
+  input.value = sessionStorage.getItem(key) ?? "";
   input.disabled = false;
   // On a phone, this would open the keyboard over the messages.
   if (matchMedia("(hover: hover)").matches) input.focus();
   form.addEventListener("submit", send, { signal });
+  input.addEventListener("input", () => sessionStorage.setItem(key, input.value), { signal });
   signal.addEventListener("abort", () => {
-    drafts.set(key, input.value);
     shown = undefined;
     input.value = "";
     input.disabled = true;
@@ -46,6 +43,7 @@ export function showComposer(topic, thread, signal) {
     const text = input.value.trim();
     if (!text) return;
     input.value = "";
+    sessionStorage.removeItem(key);
     showProblem("");
     const history = find("#history", HTMLElement);
     history.scrollTop = history.scrollHeight;
@@ -55,8 +53,9 @@ export function showComposer(topic, thread, signal) {
       askToPersist();
     } catch (error) {
       // The text returns to its draft, and its author decides whether to send it again.
-      if (shown === key) input.value = `${text}\n${input.value}`.trim();
-      else drafts.set(key, `${text}\n${drafts.get(key)}`.trim());
+      const draft = `${text}\n${sessionStorage.getItem(key) ?? ""}`.trim();
+      sessionStorage.setItem(key, draft);
+      if (shown === key) input.value = draft;
       showProblem(error);
     }
   }

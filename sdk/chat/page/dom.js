@@ -30,6 +30,16 @@ export function showProblem(problem) {
   find("#problem", HTMLElement).textContent = text;
 }
 
+/**
+ * For what was asked in the member list, which may cover the problem.
+ * @param {string} what
+ * @param {unknown} error
+ */
+export function showFailure(what, error) {
+  find("#members", HTMLElement).togglePopover(false);
+  showProblem(`${what}: ${error instanceof Error ? error.message : error}`);
+}
+
 /** @param {string} id */
 export function shortId(id) {
   return id.slice(0, 8);

@@ -19,15 +19,19 @@ const END_PX = 4;
 /** A member's messages share one heading while they follow each other within this time. */
 const GROUP_MS = 5 * 60_000;
 
+/** The heading is repeated within this many, so that a flood of messages never hides its author. */
+const GROUP_MESSAGES = 10;
+
 const MOMENT = new Intl.DateTimeFormat(undefined, { dateStyle: "long", timeStyle: "short" });
 
-// The last message stays in view when a keyboard or a growing text box takes room from the list.
-let height = scroller.clientHeight;
-new ResizeObserver(() => {
-  if (pxToEnd() < height - scroller.clientHeight + END_PX)
-    scroller.scrollTop = scroller.scrollHeight;
-  height = scroller.clientHeight;
-}).observe(scroller);
+// The last message stays in view when a keyboard or a growing text box takes room from the list, and when a row grows, as by a long name.
+let knownOverflow = overflowPx();
+const resizes = new ResizeObserver(() => {
+  if (wasAtEnd()) scroller.scrollTop = scroller.scrollHeight;
+  knownOverflow = overflowPx();
+});
+resizes.observe(scroller);
+resizes.observe(list);
 
 /**
  * @param {Conversation} conversation
@@ -75,8 +79,9 @@ export function showHistory(conversation, timeline) {
     const isNewDay = !before || dayOf(before) !== dayOf(message);
     const isSameMember = before !== undefined && before.person === message.person;
     const isClose = isSameMember && message.time_ms - before.time_ms < GROUP_MS;
+    const isRepeated = isClose && groupOf(before) !== groupOf(message);
     row.classList.toggle("new-day", isNewDay);
-    row.classList.toggle("continued", isClose && !isNewDay);
+    row.classList.toggle("continued", isClose && !isRepeated && !isNewDay);
     return row;
   }
 
@@ -168,19 +173,37 @@ function showRows(rows) {
  * @param {() => void} change
  */
 function keepingPlace(change) {
-  const wasAtEnd = pxToEnd() < END_PX;
+  const follows = wasAtEnd();
   const { top } = scroller.getBoundingClientRect();
   // A row's lower edge stays put when the row loses its heading to an older message.
   const anchor = [...list.children].find((row) => row.getBoundingClientRect().bottom > top);
   const before = anchor?.getBoundingClientRect().bottom ?? 0;
   change();
   const after = anchor && document.getElementById(anchor.id)?.getBoundingClientRect().bottom;
-  if (wasAtEnd) scroller.scrollTop = scroller.scrollHeight;
+  if (follows) scroller.scrollTop = scroller.scrollHeight;
   else if (after !== undefined && after !== before) scroller.scrollTop += after - before;
+  knownOverflow = overflowPx();
+}
+
+/** Whether the reader was at the end before the latest change of sizes. */
+function wasAtEnd() {
+  return pxToEnd() < Math.max(0, overflowPx() - knownOverflow) + END_PX;
+}
+
+function overflowPx() {
+  return scroller.scrollHeight - scroller.clientHeight;
 }
 
 function pxToEnd() {
-  return scroller.scrollHeight - scroller.scrollTop - scroller.clientHeight;
+  return overflowPx() - scroller.scrollTop;
+}
+
+/**
+ * Unlike a count of rows, this stays the same when older messages arrive.
+ * @param {TimelineMessage} message
+ */
+function groupOf({ seq }) {
+  return Math.floor(seq / GROUP_MESSAGES);
 }
 
 /** @param {TimelineMessage} message */

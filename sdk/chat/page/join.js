@@ -8,18 +8,20 @@ import { find, showProblem, showStatus } from "./dom.js";
 /** With these codes, the server is away. Joining again uses up no more of a link. */
 const RETRIED = ["no_list", "sequencer_unreachable", "unanswered"];
 
+/** The fragment that asks for a link, although the browser has a space. */
+const PASTE = "paste";
+
 /**
  * A space that the node has already opens at once, also offline.
  * @param {Osier} node
  */
 export async function openSpace(node) {
-  const offered = location.hash.slice(1);
-  const id = localStorage.getItem(keyOf(node, offered));
+  const fragment = location.hash.slice(1);
+  const id = localStorage.getItem(keyOf(node, fragment));
   if (id) return node.space(id);
 
-  const link = await askToJoin(node, offered);
   const membership = await currentMembership(node);
-  const space = await join(node, link);
+  const { link, space } = await joinByChoice(node, fragment === PASTE ? "" : fragment);
   if (!(await space.status()).closed) {
     localStorage.setItem(keyOf(node, link), space.id);
     history.replaceState(null, "", `#${link}`);
@@ -35,6 +37,25 @@ export async function openSpace(node) {
   localStorage.setItem(keyOf(node, ""), space.id);
   history.replaceState(null, "", location.pathname);
   return space;
+}
+
+/**
+ * Asks again after each link that fails.
+ * @param {Osier} node
+ * @param {string} offered
+ */
+async function joinByChoice(node, offered) {
+  showStatus("unproven", "Nothing is joined until you say so.");
+  for (let link = await askToJoin(node, offered); ; link = await askToJoin(node, "")) {
+    try {
+      return { link, space: await join(node, link) };
+    } catch (error) {
+      if (!(error instanceof OsierError)) throw error;
+      // The message says whether the link has expired, is used up or was withdrawn.
+      showStatus("failed", `Cannot join: ${error.message}`);
+      history.replaceState(null, "", `#${PASTE}`);
+    }
+  }
 }
 
 /**
@@ -57,10 +78,9 @@ async function askToJoin(node, offered) {
   };
   pasted.value = offered;
   pasted.oninput = explain;
-  await explain();
   find("label", HTMLElement, form).hidden = offered !== "";
-  find("a", HTMLElement, form).hidden = offered === "";
-  showStatus("unproven", "Nothing is joined until you say so.");
+  find("a", HTMLElement, form).hidden = location.hash === "";
+  await explain();
   form.hidden = false;
   await new Promise((resolve) => {
     form.onsubmit = (event) => resolve(event.preventDefault());
@@ -83,9 +103,7 @@ async function join(node, link) {
       showProblem("");
       return space;
     } catch (error) {
-      if (!(error instanceof OsierError)) throw error;
-      // The message says whether the link has expired, is used up or was withdrawn.
-      if (!RETRIED.includes(error.code)) throw new Error(`Cannot join: ${error.message}`);
+      if (!(error instanceof OsierError && RETRIED.includes(error.code))) throw error;
       showStatus("unproven", "The server of this space cannot be reached. Trying again.");
       showProblem(error);
     }

@@ -1,6 +1,6 @@
 // Shows the secret links of a closed space: invites, device links and the recovery link.
 
-import { find, showProblem } from "./dom.js";
+import { find, showFailure, showProblem } from "./dom.js";
 
 /** @import { SpaceHandle } from "osier-client" */
 
@@ -45,7 +45,10 @@ export function offerLinks(space) {
       // It stays valid, so it is no address: that would end up in a browser's history.
       if (!(await show(title, advice, link, { asksToSave: true }))) throw NOT_SAVED;
     });
-    if (!hasLink) await show(title, "Only your first device has this link, until you save it.");
+    const elsewhere =
+      "Only your first device has this link, until you save it. The owner's first device is the " +
+      "node that made the space, where `osier space recovery-link` prints it.";
+    if (!hasLink) await show(title, elsewhere);
   });
 }
 
@@ -60,14 +63,13 @@ function asAddress(link) {
  */
 function onClick(selector, action) {
   const button = find(selector, HTMLButtonElement);
-  let isBusy = false;
   button.onclick = async () => {
     // A double click must not make a second link, which nobody would see.
-    if (isBusy) return;
-    isBusy = true;
+    if (button.ariaBusy === "true") return;
+    button.ariaBusy = "true";
     showProblem("");
-    await action().catch((error) => error === NOT_SAVED || showProblem(error));
-    isBusy = false;
+    await action().catch((error) => error === NOT_SAVED || showFailure("No link was made", error));
+    button.ariaBusy = "false";
   };
 }
 

@@ -1,6 +1,6 @@
 // Shows a closed space's roster, and lets an admin remove a member.
 
-import { find, showProblem } from "./dom.js";
+import { find, shortId, showFailure } from "./dom.js";
 import { nameOf, showAuthor } from "./names.js";
 
 /** @import { RosterMember, SpaceHandle } from "osier-client" */
@@ -12,13 +12,19 @@ const template = find("#member", HTMLTemplateElement);
 /** A member can remove those of a lower rank. */
 const RANKS = { member: 0, admin: 1, owner: 2 };
 
-const REMOVED = "This browser has been removed from the space. To return, ask for a new invite.";
+const REMOVED =
+  "This browser has been removed from the space. If you have only signed it out, use a device link " +
+  "or your recovery link. Otherwise ask for a new invite.";
+
+/** @type {{ space: SpaceHandle, members: RosterMember[] } | undefined} */
+let shown;
 
 /** @param {SpaceHandle} space */
 export async function showMembers(space) {
   for await (const roster of space.followRoster()) {
     if (roster.type !== "roster") continue;
     const { members, membership, archives, halt, text } = roster;
+    shown = { space, members };
     const isIn = membership === "device";
     const me = isIn ? members.find(({ id }) => id === space.me) : undefined;
     const role = me?.role;
@@ -30,42 +36,50 @@ export async function showMembers(space) {
     if (membership === "removed") notice = REMOVED;
     else if (!isIn || halt) notice = text;
     find("#notice", HTMLElement).textContent = notice;
+    find("#return", HTMLElement).hidden = membership !== "removed";
 
     const rows = members
       .sort((one, other) => RANKS[other.role] - RANKS[one.role])
-      .map((member) => createRow(space, member, role ?? "member"));
+      .map((member) => createRow(member, role ?? "member"));
     find("#members ul", HTMLElement).replaceChildren(...rows);
   }
 }
 
 /**
- * @param {SpaceHandle} space
  * @param {RosterMember} member
  * @param {RosterMember["role"]} myRole
  */
-function createRow(space, { id, role, devices }, myRole) {
+function createRow({ id, role, devices }, myRole) {
   const row = find("li", HTMLLIElement, document.importNode(template.content, true));
   showAuthor(row, id);
   const count = devices.length > 1 ? `, ${devices.length} devices` : "";
   find("small", HTMLElement, row).textContent = role + count;
   const remove = find("button", HTMLButtonElement, row);
   remove.hidden = RANKS[myRole] <= RANKS[role];
-  remove.onclick = () => askToRemove(space, id);
+  remove.onclick = () => askToRemove(id, "");
   return row;
 }
 
 /**
- * @param {SpaceHandle} space
  * @param {string} member
+ * @param {string} message One of its messages, since anybody can take any name.
  */
-function askToRemove(space, member) {
+export function askToRemove(member, message) {
+  if (!shown) return;
+  const { space, members } = shown;
   const retract = find("input", HTMLInputElement, removal);
-  find("h3", HTMLElement, removal).textContent = `Remove ${nameOf(member)}?`;
-  retract.checked = false;
+  const name = nameOf(member);
+  const id = name.includes(shortId(member)) ? "" : ` (${shortId(member)})`;
+  find("h3", HTMLElement, removal).textContent = `Remove ${name}${id}?`;
+  find("blockquote", HTMLElement, removal).textContent = message;
+  // Of one who is out already, only the messages are left to remove.
+  retract.checked = retract.disabled = !members.some(({ id }) => id === member);
   removal.returnValue = "";
   removal.onclose = () => {
     if (removal.returnValue !== "remove") return;
-    space.remove(member, { retract: retract.checked }).catch(showProblem);
+    space.remove(member, { retract: retract.checked }).catch((error) => {
+      showFailure(`Removing ${name} has failed`, error);
+    });
   };
   removal.showModal();
 }
@@ -81,6 +95,7 @@ function offerSignOut(space, devices, archives) {
   signOut.hidden = devices.length - staying.length < 2;
   signOut.onclick = () => {
     const question = "Sign out all your other devices? Each then needs a new link.";
-    if (confirm(question)) space.keepDevices(staying).catch(showProblem);
+    if (!confirm(question)) return;
+    space.keepDevices(staying).catch((error) => showFailure("Signing out has failed", error));
   };
 }

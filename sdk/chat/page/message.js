@@ -1,6 +1,7 @@
 // One message, with its edit, its reactions and the way to its thread.
 
 import { find, showProblem } from "./dom.js";
+import { askToRemove } from "./members.js";
 import { showAuthor } from "./names.js";
 
 /** @import { TimelineMessage, TopicHandle } from "osier-client" */
@@ -51,8 +52,25 @@ export function createRow(conversation, message) {
     // A mark works offline too, for a message that this browser does not store.
     if (edited && edited !== text) topic.set(message.mark, "edit", edited).catch(showProblem);
   };
-  retract.onclick = () => topic.retract(hash).catch(showProblem);
+  retract.onclick = () => {
+    const question = "Retract this message for everybody? That cannot be undone.";
+    if (confirm(question)) topic.retract(hash).catch(showProblem);
+  };
+  find(".expel", HTMLButtonElement, row).onclick = () => askToRemove(person, text ?? "");
+  row.onclick = (event) => select(row, event);
   return row;
+}
+
+/**
+ * A finger cannot hover, so a tap shows a message's author and buttons.
+ * @param {HTMLElement} row
+ * @param {MouseEvent} event
+ */
+function select(row, { target }) {
+  if (target instanceof HTMLButtonElement || matchMedia("(hover: hover)").matches) return;
+  const selected = document.querySelector(".selected");
+  selected?.classList.remove("selected");
+  row.classList.toggle("selected", selected !== row);
 }
 
 /**

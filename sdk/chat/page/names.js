@@ -11,12 +11,17 @@ const GRAPHEMES = new Intl.Segmenter();
 /** @type {Map<string, string>} */
 const names = new Map();
 
+/** @type {Set<string>} The names that several members have. */
+const shared = new Set();
+
 /**
- * A member without a name is known by its id.
+ * A member without a name of its own is known by its id.
  * @param {string} id
  */
 export function nameOf(id) {
-  return names.get(id) ?? shortId(id);
+  const name = names.get(id);
+  if (name === undefined) return shortId(id);
+  return shared.has(name) ? `${name} (${shortId(id)})` : name;
 }
 
 /**
@@ -78,6 +83,9 @@ export async function showNames(space, me) {
       if (value.key !== "name" || !value.text) continue;
       names.set(value.person, [...value.text].slice(0, NAME_CHARS_MAX).join(""));
     }
+    const taken = new Set();
+    shared.clear();
+    for (const name of names.values()) (taken.has(name) ? shared : taken).add(name);
     // Until the view is proven, the member may have a name from another device.
     if (names.has(me) || status.proven) question.hidden = names.has(me);
     for (const element of document.querySelectorAll("[data-author]")) {
