@@ -152,13 +152,26 @@ fn raise_floor(topic: &mut TopicTxn<'_, '_>, target: OrderKey) -> Result<bool> {
     }
     // The floor rises in the transaction that removes the entries. After a crash between two steps,
     // the topic is therefore a valid ring with a lower floor.
-    topic.stats.floor = Some(floor);
+    if topic.stats.floor.replace(floor).is_none() {
+        load_authors_with_several_tips(topic)?;
+    }
     topic.remove_entries(&lsns)?;
     remove_gap_tips(topic, floor)?;
     // Demoting gap tips changes the state hash.
     frontier_tree::update(topic)?;
     topic.save()?;
     Ok(floor == target)
+}
+
+/// A topic without a floor keeps its gap tips, also those of authors that the first prune does not touch. The entry
+/// that would close such a gap may lie below the floor, and then never arrives.
+fn load_authors_with_several_tips(topic: &mut TopicTxn<'_, '_>) -> Result<()> {
+    for (author, head) in topic.tables.heads(topic.no)? {
+        if head.tips.len() > 1 {
+            topic.author(author)?;
+        }
+    }
+    Ok(())
 }
 
 /// The tips before the gaps of an author's cut. No archive fills those gaps, so it has these tips too (`STO-222`).
@@ -238,17 +251,49 @@ mod tests {
     use super::*;
     use crate::{Batch, TopicRecord};
 
-    /// STO-222: the author's clock runs backwards, so the sweep meets overflowed tips first.
-    #[test]
-    fn demoted_gap_tips_do_not_stay_below_the_floor() {
+    fn ring(entries: u64) -> Store {
         let store = Store::in_memory(StoreId::from_bytes([1; 16])).unwrap();
         let record = TopicRecord {
             ticket: Vec::new(),
             role: Role::Replay,
-            retention: Retention::Newest { entries: 0 },
+            retention: Retention::Newest { entries },
             policy: Vec::new(),
         };
         store.set_topic(topic(), &record).unwrap();
+        store
+    }
+
+    /// STO-222: the missing entry is dated below the floor, so no session brings it.
+    #[test]
+    fn the_first_prune_demotes_the_gap_tips_of_authors_that_lose_no_entry() {
+        let (mut old, mut new) = (Chain::new(1), Chain::new(2));
+        let held = [
+            old.at(10).next(b"pruned"),
+            old.at(20).next(b"tip"),
+            new.at(100).next(b"before the gap"),
+        ];
+        let missing = new.at(5).next(b"missing");
+        let after = new.at(110).next(b"after the gap");
+        let state_after_pruning = |extra: &[_]| {
+            let store = ring(2);
+            let mut batch = Batch::new();
+            for entry in held.iter().chain(extra) {
+                batch.push(entry.clone());
+            }
+            store.commit(&batch).unwrap();
+            let report = store.prune(topic(), 2_000, None).unwrap();
+            assert!(report.floor.is_some());
+            assert_eq!(store.check(&mut |_, _| {}).unwrap().findings, []);
+            report.summary.state
+        };
+        let with_gap = state_after_pruning(std::slice::from_ref(&after));
+        assert_eq!(with_gap, state_after_pruning(&[missing, after]));
+    }
+
+    /// STO-222: the author's clock runs backwards, so the sweep meets overflowed tips first.
+    #[test]
+    fn demoted_gap_tips_do_not_stay_below_the_floor() {
+        let store = ring(0);
         let mut chain = Chain::new(1);
         let mut batch = Batch::new();
         for n in 0..40 {
