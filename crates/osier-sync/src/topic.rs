@@ -580,6 +580,9 @@ impl Topic {
         let stream = (peer, key);
         let (base, completion) = (&mut self.base, &mut self.completion);
         match (side, event) {
+            (Side::Client, SessionEvent::Archived(positions)) => {
+                delivery::on_refresh_receipt(base, &mut completion.history, peer, &positions);
+            }
             (_, SessionEvent::Archived(positions)) => {
                 delivery::on_archived(base, &mut completion.history, peer, &positions);
             }

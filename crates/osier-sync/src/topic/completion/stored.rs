@@ -65,6 +65,10 @@ impl Completion {
         if has_removed {
             base.own.forget_deps();
         }
+        let is_written_here = matches!(pending.origin, Origin::Own(..));
+        if is_written_here {
+            self.history.note_reused_positions(base, &pending.links, cx);
+        }
         for ChainLink {
             author, hash, seq, ..
         } in &pending.links
@@ -82,7 +86,6 @@ impl Completion {
                 });
             }
         }
-        let is_written_here = matches!(pending.origin, Origin::Own(..));
         if !matches!(pending.origin, Origin::Edit(..) | Origin::Subscription(..)) {
             self.history
                 .note_own_entries(&pending.links, &report.appended, is_written_here, cx);

@@ -141,6 +141,33 @@ impl History {
         }
     }
 
+    /// Handles durable writes, before they extend the own chain. After a rollback, a peer may have returned entries
+    /// for the same positions meanwhile, and a receipt for those says nothing of the new ones.
+    pub(crate) fn note_reused_positions(
+        &mut self,
+        base: &mut Base,
+        written: &[ChainLink],
+        cx: &mut Context<'_>,
+    ) {
+        let (Some(first), Some(last)) = (written.first(), base.own.last()) else {
+            return;
+        };
+        if first.seq > last {
+            return;
+        }
+        self.ledger.forget_archived(first.seq..=last);
+        self.ledger_file.hurry();
+        self.on_own_chain_changed(cx.now);
+        if let Some(light) = base.mode.light_mut() {
+            light.outbox.cancel(cx);
+        }
+    }
+
+    /// Whether the own chain has changed only by new writes since `session` took its snapshot.
+    pub(crate) fn has_seen_own_chain(&self, session: &OutboundSession) -> bool {
+        Some(session.opened()) > self.pending.changed
+    }
+
     /// A revocation removes own entries, and a later grant brings them back.
     pub(crate) fn on_own_access_changed(&mut self, base: &Base, cx: &Context<'_>) {
         self.ledger.forget_archived_after(base.last_allowed_own());
@@ -229,7 +256,7 @@ impl History {
         if let Some(wait) = &mut self.pending.wait {
             wait.since = cx.now;
         }
-        if Some(session.opened()) <= self.pending.changed || base.is_store_behind_roster() {
+        if !self.has_seen_own_chain(session) || base.is_store_behind_roster() {
             return;
         }
         for range in evidence.own_entries_held() {

@@ -104,6 +104,19 @@ pub(crate) fn on_delivery_event(
     }
 }
 
+/// A delivery is cancelled when a position gets another entry. A refresh goes on, so its receipt is ignored instead.
+pub(crate) fn on_refresh_receipt(
+    base: &mut Base,
+    history: &mut History,
+    node: NodeId,
+    positions: &[Seq],
+) {
+    let session = base.peers.get(&node).and_then(|peer| peer.session());
+    if session.is_some_and(|session| history.has_seen_own_chain(session)) {
+        on_archived(base, history, node, positions);
+    }
+}
+
 /// Handles a receipt, of a delivery or a refresh.
 pub(crate) fn on_archived(base: &mut Base, history: &mut History, node: NodeId, positions: &[Seq]) {
     if base.confirms_entries(node) {
