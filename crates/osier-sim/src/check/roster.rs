@@ -259,7 +259,7 @@ impl World {
             if self.calm || self.knobs.disk_fail_pcm + self.knobs.disk_full == 0 {
                 self.checks.rosters.unaccounted.remove(&topic);
             }
-            self.checks.declared(sequencer, topic);
+            self.begin_declaration(sequencer, topic);
         }
     }
 

@@ -5,7 +5,9 @@ use std::{
     sync::Arc,
 };
 
-use osier_core::{Checkpoint, EntryHash, KeyCache, Role, Signed, TopicId, encode_canonical};
+use osier_core::{
+    Checkpoint, EntryHash, KeyCache, Role, Signed, Timestamp, TopicId, encode_canonical,
+};
 use osier_session::{
     Gossip, Lsn, Message, Notice, ReadEvent, StandbyNews, decode_gossip,
     limit::GOSSIP_PAYLOAD_BYTES_MAX, standby_session,
@@ -29,6 +31,8 @@ pub(super) struct Announcements {
     started: BTreeSet<(NodeIndex, Epoch, SessionKey)>,
     /// Every entry that any archive has signed for.
     entries: BTreeMap<TopicId, BTreeSet<EntryHash>>,
+    /// Who has begun to declare a topic complete with a term, and the declaration that it had before.
+    declaring: BTreeMap<(NodeIndex, Epoch, TopicId), Option<Timestamp>>,
     keys: KeyCache,
 }
 
@@ -196,6 +200,9 @@ impl World {
         };
         let observer = (index, known.topic);
         self.checks.departures.met(observer, archive, self.now);
+        if self.is_declaring(index, known.topic) {
+            self.checks.departures.told(observer, archive);
+        }
         if self.witnesses_disks(index) {
             self.checks.departures.met_disk(archive, known.signed_at);
         }
@@ -205,6 +212,24 @@ impl World {
         if !providers.any(|provider| provider.node == node && provider.connected) {
             self.checks.departures.lost_link(observer, archive);
         }
+    }
+
+    /// A term's declaration takes effect once it is durable, also for an archive that the node meets until then.
+    pub(crate) fn begin_declaration(&mut self, index: NodeIndex, topic: TopicId) {
+        let key = (index, self.nodes[index].epoch, topic);
+        let before = self.declared_at(index, topic);
+        self.announcements.declaring.insert(key, before);
+        self.checks.declared(index, topic);
+    }
+
+    fn is_declaring(&self, index: NodeIndex, topic: TopicId) -> bool {
+        let key = (index, self.nodes[index].epoch, topic);
+        let before = self.announcements.declaring.get(&key);
+        before.is_some_and(|before| *before == self.declared_at(index, topic))
+    }
+
+    fn declared_at(&self, index: NodeIndex, topic: TopicId) -> Option<Timestamp> {
+        self.topic_state(index, topic)?.declared
     }
 
     fn record_signed(&mut self, signer: NodeIndex, topic: TopicId, ids: &[u64]) {
