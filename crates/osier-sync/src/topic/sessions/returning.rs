@@ -5,12 +5,10 @@ use osier_policy::Outcome;
 
 use crate::{
     context::Context,
-    limit,
     topic::{
         base::Base,
         completion::Completion,
         history::History,
-        links::{self, redial},
         sessions::{self, follow, result::SessionResult},
     },
 };
@@ -54,12 +52,7 @@ pub(super) fn on_recalled(
         light.note_recalled(provider);
     }
     sessions::cancel(base, completion, provider, SessionResult::Redundant, cx);
-    if redial::yields_to_screen(base, &completion.history, provider, cx) {
-        let at = cx.now.after(limit::REDIAL_FOR_CACHE);
-        links::retry_at(base, completion, provider, at, cx);
-    } else {
-        sessions::open(base, completion, provider, false, cx);
-    }
+    sessions::open(base, completion, provider, false, cx);
 }
 
 /// Another topic has found that a lost archive is back, and has not restarted.
