@@ -9,7 +9,7 @@ use super::{
     completion::{archives, named},
     provider,
 };
-use crate::TopicContext;
+use crate::{TopicContext, warning};
 
 pub(super) fn describe(context: &TopicContext, state: &TopicState) -> Option<String> {
     if !HAS_COMMANDS {
@@ -21,7 +21,7 @@ pub(super) fn describe(context: &TopicContext, state: &TopicState) -> Option<Str
         );
     }
     let Some(next_step) = &context.detail.next_step else {
-        return without_sequencer(context);
+        return without_sequencer(context, state);
     };
     let topic = context.topic.short();
     Some(match next_step {
@@ -69,10 +69,10 @@ pub(super) fn describe(context: &TopicContext, state: &TopicState) -> Option<Str
 }
 
 /// A second archive keeps the history complete, so nothing else says that the space needs its server.
-fn without_sequencer(context: &TopicContext) -> Option<String> {
+fn without_sequencer(context: &TopicContext, state: &TopicState) -> Option<String> {
     let sequencer = context.sequencer?;
-    let mut away = context.detail.away.iter();
-    away.any(|away| away.node == sequencer).then(|| {
+    let mut away = warning::away(context, Some(state));
+    away.any(|node| node == sequencer).then(|| {
         format!(
             "New messages stay pending until the space's server {} is back; only if it is gone for good, have the \
              owner run `osier space replace-server`.",

@@ -61,7 +61,7 @@ impl Status {
             details: details(context, state, headline, causes),
             progress,
             missing: (complete || missing > 0).then_some(missing),
-            ..Self::with_code(context, StateCode::of_topic(context, state))
+            ..Self::of_state(context, Some(state))
         }
     }
 
@@ -70,12 +70,16 @@ impl Status {
             badge: BadgeKind::Offline.badge("offline"),
             brief: "not syncing".to_owned(),
             details: "The node is offline. It syncs once `osier run` starts it.".to_owned(),
-            ..Self::with_code(context, StateCode::NotRunning)
+            ..Self::of_state(context, None)
         }
     }
 
-    fn with_code(context: &TopicContext, code: StateCode) -> Self {
-        let warnings = Warning::all(context);
+    /// The fields for programs and end users. A node that is not running has no state.
+    fn of_state(context: &TopicContext, state: Option<&TopicState>) -> Self {
+        let code = state.map_or(StateCode::NotRunning, |state| {
+            StateCode::of_topic(context, state)
+        });
+        let warnings = Warning::all(context, state);
         Self {
             code: code.as_str().to_owned(),
             text: end_user::topic_text(code, &warnings),

@@ -56,6 +56,17 @@ fn a_synced_topic_names_the_remedy_for_an_absent_server() {
 }
 
 #[test]
+fn a_node_that_is_never_complete_warns_of_an_absent_server_too() {
+    let mut context = with(|detail| detail.complete_until = None);
+    context.sequencer = Some(node(2));
+    let mut state = state();
+    state.synced.as_mut().unwrap().away = vec![away(2, 1_700_000_000_000)];
+    let status = Status::new(&context, &state);
+    assert_eq!(status.warnings, ["away"]);
+    assert!(status.details.ends_with("`osier space replace-server`."));
+}
+
+#[test]
 fn archives_that_left_earlier_qualify_the_proof() {
     let text = failed(&with(|detail| {
         detail.complete_until = Some(NOON);
