@@ -272,7 +272,13 @@ test("the chat", LIMIT, async (t) => {
   });
 
   await t.test("the recovery link stays until the member has saved it", async () => {
-    const link = await takeLink(two, "Save your recovery link", "I have saved it");
+    await pressInMembers(two, "Save your recovery link");
+    const link = await two.locator("#link[open] input").inputValue();
+    const saved = two.getByRole("button", { name: "I have saved it" });
+    assert(await saved.isDisabled(), "it was not copied");
+    await two.locator("#link input").press("ControlOrMeta+c");
+    await saved.click();
+    await two.locator("#progress", { hasText: "erased" }).waitFor();
     assert.match(link, /^\w+$/, "it is no address");
     await until("it is erased", async () => !(await takeLink(two, "Save your recovery link")));
   });
@@ -442,6 +448,18 @@ test("the chat on a phone", LIMIT, async (t) => {
   });
 });
 
+/** Opens a button's dialog again, and looks at what a finger would hit in that moment. */
+function takesTapAtOnce(button) {
+  return button.evaluate((element) => {
+    const dialog = element.closest("dialog");
+    dialog.style.display = "none";
+    dialog.getBoundingClientRect();
+    dialog.style.display = "";
+    const { x, y, width, height } = element.getBoundingClientRect();
+    return document.elementFromPoint(x + width / 2, y + height / 2) === element;
+  });
+}
+
 test("the chat under a finger", LIMIT, async (t) => {
   const { node } = await Archive.of(t, 0);
   const club = await node.createSpace("club", { closed: true });
@@ -490,13 +508,20 @@ test("the chat under a finger", LIMIT, async (t) => {
     await spam.locator(".text").tap();
     await spam.getByRole("button", { name: "Remove author" }).tap();
     assert.equal(await page.textContent("#removal blockquote"), "spam");
-    await page.getByRole("button", { name: "Remove the member" }).tap();
+    const remove = page.getByRole("button", { name: "Remove the member" });
+    assert(!(await takesTapAtOnce(remove)), "a double tap would confirm");
+    await remove.tap();
     await untilMembers(page, ["owner, 2 devices"]);
+    await page.locator("#progress", { hasText: "has been removed" }).waitFor();
 
     if (!(await spam.evaluate((row) => row.matches(".selected"))))
       await spam.locator(".text").tap();
     await spam.getByRole("button", { name: "Remove author" }).tap();
-    await page.getByRole("button", { name: "Remove the member" }).tap();
+    const deletion = page.getByRole("button", { name: "Delete the messages" });
+    await deletion.tap();
+    assert(await deletion.isVisible(), "nothing is deleted without the tick");
+    await page.getByLabel("Delete all that they have written").tap();
+    await deletion.tap();
     await until(
       "the spam is gone",
       async () => (await texts(page)).join() === "welcome,the newest",

@@ -45,7 +45,9 @@ pub enum Refusal {
     #[error("this device is a member already")]
     AlreadyMember,
     #[error(
-        "this device belongs to member {0}; join with one of that member's links, or with a new key"
+        "this device belongs to member {}; use that member's device link or recovery link, or \
+         start with a new key, as a browser does after its site data is cleared",
+        .0.short()
     )]
     DeviceBound(MemberId),
     #[error("this device has left or was removed; ask an admin for a new invite with one use")]

@@ -34,7 +34,9 @@ let drawBadges = () => {};
 
 let hasFailed = false;
 
-find("#problem", HTMLElement).onclick = () => showProblem("");
+for (const line of ["#problem", "#progress"]) {
+  find(line, HTMLElement).onclick = () => showProblem("");
+}
 addEventListener("hashchange", () => location.reload());
 main().catch((error) => {
   hasFailed = true;

@@ -28,6 +28,17 @@ export function showStatus(state, text) {
 export function showProblem(problem) {
   const text = problem instanceof Error ? problem.message : String(problem);
   find("#problem", HTMLElement).textContent = text;
+  find("#progress", HTMLElement).textContent = "";
+}
+
+/**
+ * Says what is being done, or has been. That outdates the last problem.
+ * @param {string} text
+ */
+export function showProgress(text) {
+  find("#members", HTMLElement).togglePopover(false);
+  showProblem("");
+  find("#progress", HTMLElement).textContent = text;
 }
 
 /**

@@ -1,6 +1,6 @@
 // Shows the secret links of a closed space: invites, device links and the recovery link.
 
-import { find, showFailure, showProblem } from "./dom.js";
+import { find, showFailure, showProblem, showProgress } from "./dom.js";
 
 /** @import { SpaceHandle } from "osier-client" */
 
@@ -14,10 +14,16 @@ const NOT_SAVED = new Error("the recovery link was not saved");
 
 address.onfocus = () => address.select();
 
+// Saving erases the recovery link, so the person must have taken it first.
+address.oncopy = () => {
+  saved.disabled = false;
+};
+
 copy.onclick = async () => {
   try {
     await navigator.clipboard.writeText(address.value);
     copy.textContent = "Copied";
+    saved.disabled = false;
   } catch {
     // A browser may deny the page its clipboard, but not the person.
     address.focus();
@@ -45,11 +51,17 @@ export function offerLinks(space) {
       // It stays valid, so it is no address: that would end up in a browser's history.
       if (!(await show(title, advice, link, { asksToSave: true }))) throw NOT_SAVED;
     });
-    const elsewhere =
-      "Only your first device has this link, until you save it. The owner's first device is the " +
-      "node that made the space, where `osier space recovery-link` prints it.";
-    if (!hasLink) await show(title, elsewhere);
+    if (hasLink) showProgress("Your recovery link is now erased from this browser.");
+    else await show(title, whereRecoveryLinkIs());
   });
+}
+
+function whereRecoveryLinkIs() {
+  const absent =
+    "This browser does not have your recovery link. Only your first device gets it, and erases " +
+    "it once you have saved it.";
+  if (document.body.dataset.role !== "owner") return absent;
+  return `${absent} That device is the server, where “osier space recovery-link” prints the link.`;
 }
 
 /** @param {string} link */
@@ -87,6 +99,7 @@ async function show(title, advice, link, { asksToSave = false } = {}) {
   address.value = link ?? "";
   copy.textContent = "Copy";
   saved.hidden = !asksToSave;
+  saved.disabled = true;
   dialog.returnValue = "";
   dialog.showModal();
   await new Promise((resolve) => dialog.addEventListener("close", resolve, { once: true }));

@@ -1,6 +1,6 @@
 // Shows a closed space's roster, and lets an admin remove a member.
 
-import { find, shortId, showFailure } from "./dom.js";
+import { find, shortId, showFailure, showProgress } from "./dom.js";
 import { nameOf, showAuthor } from "./names.js";
 
 /** @import { RosterMember, SpaceHandle } from "osier-client" */
@@ -70,18 +70,49 @@ export function askToRemove(member, message) {
   const retract = find("input", HTMLInputElement, removal);
   const name = nameOf(member);
   const id = name.includes(shortId(member)) ? "" : ` (${shortId(member)})`;
-  find("h3", HTMLElement, removal).textContent = `Remove ${name}${id}?`;
+  const isMember = members.some(({ id }) => id === member);
+  const words = isMember ? removalWords(name + id) : deletionWords(name + id);
+  find("h3", HTMLElement, removal).textContent = words.title;
   find("blockquote", HTMLElement, removal).textContent = message;
-  // Of one who is out already, only the messages are left to remove.
-  retract.checked = retract.disabled = !members.some(({ id }) => id === member);
+  find("p", HTMLElement, removal).textContent = words.note;
+  find("[value=remove]", HTMLElement, removal).textContent = words.button;
+  retract.checked = false;
+  retract.required = !isMember;
   removal.returnValue = "";
   removal.onclose = () => {
     if (removal.returnValue !== "remove") return;
-    space.remove(member, { retract: retract.checked }).catch((error) => {
-      showFailure(`Removing ${name} has failed`, error);
-    });
+    showProgress(`${words.doing}…`);
+    space.remove(member, { retract: retract.checked }).then(
+      () => showProgress(words.done),
+      (error) => showFailure(`${words.doing} has failed`, error),
+    );
   };
   removal.showModal();
+}
+
+/** @param {string} name */
+function removalWords(name) {
+  return {
+    title: `Remove ${name}?`,
+    note: "This also closes all open invites.",
+    button: "Remove the member",
+    doing: `Removing ${name}`,
+    done: `${name} has been removed.`,
+  };
+}
+
+/**
+ * Of somebody who is out already, only the messages are left to remove.
+ * @param {string} name
+ */
+function deletionWords(name) {
+  return {
+    title: `Delete the messages of ${name}?`,
+    note: "This person is no longer a member.",
+    button: "Delete the messages",
+    doing: `Deleting the messages of ${name}`,
+    done: `The messages of ${name} have been deleted.`,
+  };
 }
 
 /**

@@ -73,15 +73,15 @@ export async function pressInMembers(page, name) {
 }
 
 /**
- * Has the page show a link, and closes the dialog with the button `answer`.
+ * Has the page show a link, and closes the dialog.
  * @param {Page} page
  * @param {string} name
  */
-export async function takeLink(page, name, answer = "Close") {
+export async function takeLink(page, name) {
   await pressInMembers(page, name);
   await page.locator("#link").waitFor();
   const link = await page.inputValue("#link input");
-  await page.getByRole("button", { name: answer }).click();
+  await page.getByRole("button", { name: "Close" }).click();
   if (await page.isVisible("#members:popover-open")) await page.keyboard.press("Escape");
   return link;
 }
