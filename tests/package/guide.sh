@@ -1,12 +1,14 @@
 #!/usr/bin/env bash
-# Runs the commands and settings of the deployment guide as they are printed, and leaves a fresh installation.
+# Runs the commands and settings of the guides for a server as they are printed, and leaves a fresh installation.
 # systemd and strfry have stand-ins. The container and Prometheus are not tested.
 set -euxo pipefail
 shopt -s expand_aliases
 cd /checkout
 echo "127.0.0.1 localhost $(uname -n)" >/etc/hosts
 
-# Prints the guide's first indented block that contains $1.
+cat /public-relay.md /import.md /deploy.md >/guides.md
+
+# Prints the guides' first indented block that contains $1.
 block() {
   local - found='' line
   set +x
@@ -18,7 +20,7 @@ block() {
     else
       found=''
     fi
-  done </deploy.md
+  done </guides.md
   [[ $found == *"$1"* ]]
   printf '%s' "$found"
 }

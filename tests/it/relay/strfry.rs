@@ -149,7 +149,7 @@ fn the_guides_move_from_strfry_starts_the_relay_only_after_the_import() {
             if [ "$1" = systemctl ]; then touch started; else shift 5; "$PROGRAM" --data-dir "$DATA" "$@"; fi
         }
     "#;
-    let guide = include_str!("../../../docs/guide/deploy.md");
+    let guide = include_str!("../../../docs/guide/import.md");
     let (_, section) = guide.split_once("## Move from strfry").unwrap();
     let block = section
         .split("\n\n")
