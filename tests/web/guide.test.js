@@ -191,14 +191,11 @@ test("the guide to a community", LIMIT, async (t) => {
   await untilProven(guest);
   assert(!(await button(guest, "Invite somebody").isVisible()));
 
-  // Both chat, with names and edits.
+  // Both chat, with names.
   await answer(guest, "Set your name", "guest");
   await send(guest, "on Monday");
   await untilRows(guest, [welcome, "guest: on Monday Edit"]);
   await untilRows(owner, [`${welcome} Edit`, "guest: on Monday"]);
-  await answer(guest, "Edit", "on Friday");
-  const reply = "guest: on Friday (edited)";
-  await untilRows(owner, [`${welcome} Edit`, reply]);
 
   // The server is a device of the owner, so its edit counts only on the owner's message.
   const general = club.topic("general");
@@ -206,7 +203,12 @@ test("the guide to a community", LIMIT, async (t) => {
   await general.set(second.mark, "edit", "forged");
   await general.set(first.mark, "edit", "hello");
   const hello = "<b>host</b>: hello (edited)";
-  await untilRows(guest, [hello, `${reply} Edit`]);
+  await untilRows(guest, [hello, "guest: on Monday Edit"]);
+
+  // The writer's edit counts, also after a reload.
+  await answer(guest, "Edit", "on Friday");
+  const reply = "guest: on Friday (edited)";
+  await untilRows(owner, [`${hello} Edit`, reply]);
   await guest.reload();
   await untilRows(guest, [hello, `${reply} Edit`]);
   await untilProven(guest);
