@@ -146,6 +146,47 @@ test("a hidden page gives its connections back", async (t) => {
   await message(page, "meanwhile").waitFor();
 });
 
+test("any number of visible windows stay current, without Web Locks", async (t) => {
+  const node = await Node.start(t);
+  await node.publish("lobby", lines(120));
+  const proxy = await FlakyProxy.to(t, node.address);
+  const pages = [await open(t, browser)];
+  const context = pages[0].context();
+  // A page from another device over plain HTTP has none.
+  await context.addInitScript(() => delete Navigator.prototype.locks);
+  while (pages.length < 7) pages.push(await context.newPage());
+  for (const page of pages) {
+    const { link } = await node.api("POST", "/v1/links");
+    await page.goto(`${proxy.base}/${new URL(link).hash}`);
+    await message(page, "line 120").waitFor();
+  }
+  const inAll = (find) => Promise.all(pages.map((page) => find(page).waitFor()));
+  const [first] = pages;
+  await first.locator("#link", { hasText: "every few seconds" }).waitFor();
+  for (const text of ["news", "more news"]) {
+    await node.publish("lobby", [text]);
+    await inAll((page) => message(page, text));
+  }
+  const activity = await first.locator("#activity li span").allTextContents();
+  assert.deepEqual(activity, [...new Set(activity)], "a poll is no activity");
+
+  await press(first, "Show older messages");
+  await message(first, "line 23").waitFor();
+  await first.locator("#link", { hasText: /^live$/ }).waitFor();
+  await pages.at(-1).locator("#link", { hasText: "every few seconds" }).waitFor();
+
+  proxy.cut();
+  await inAll((page) => page.locator("#messages-note").getByText("Messages may be missing"));
+  await inAll((page) => page.locator("body.stale"));
+  proxy.mend();
+  await node.publish("lobby", ["meanwhile"]);
+  await inAll((page) => message(page, "meanwhile"));
+
+  for (const page of pages.splice(2)) await page.close();
+  await first.goto("about:blank");
+  await pages[1].locator("#link", { hasText: /^live$/ }).waitFor();
+});
+
 test("markup, bytes, long texts and Nostr events are shown as readable text", async (t) => {
   const node = await Node.start(t);
   const markup = '<b>bold</b> <img src="x"> `code` &amp;';

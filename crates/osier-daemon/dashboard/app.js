@@ -19,6 +19,7 @@ import * as node from "./node.js";
 import * as sidebar from "./sidebar.js";
 import * as space from "./space.js";
 import * as status from "./status.js";
+import * as windows from "./windows.js";
 
 /** The pause between polls: in a flood of events, while a topic syncs, and otherwise. */
 const POLL_MS = { min: 120, syncing: 500, idle: 2000 };
@@ -46,6 +47,8 @@ let tab = TABS[0];
 let stream = new AbortController();
 /** The last position received. Infinite while connecting, which must not count as lag. */
 let streamed = Infinity;
+/** The messages whose retraction has been handled, by hash. */
+const retracted = new Set();
 let drawTimer = 0;
 const poller = { timer: 0, busy: false, again: false, started: 0, applied: 0 };
 const problems = { poll: "", stream: "" };
@@ -87,7 +90,8 @@ function showHealth(source, problem) {
   problems[source] = problem;
   const worst = problems.poll || problems.stream;
   set(at("link"), { "data-state": worst ? "lost" : "live" });
-  text(at("link"), worst ? `${worst}; trying again` : "live");
+  const working = windows.isPolling() ? "updates every few seconds until you use it" : "live";
+  text(at("link"), worst ? `${worst}; trying again` : working);
   document.body.classList.toggle("stale", problems.poll !== "");
 }
 
@@ -182,6 +186,7 @@ function render() {
  * because all pages of a browser share six connections to the node.
  */
 function connect() {
+  windows.want(!document.hidden && Boolean(selected || selectedSpace?.closed));
   follow();
   messages.disconnect();
   space.disconnect();
@@ -208,6 +213,11 @@ function follow() {
     event(event) {
       streamed = Number(event.position);
       settled = Math.min(settled, event.upto ?? Infinity);
+      // The node repeats these on resuming, which a window that polls does all the time.
+      if (event.type === "retracted") {
+        if (retracted.has(event.hash)) return;
+        retracted.add(event.hash);
+      }
       if (event.entry) {
         graph.add(event.entry, event.phase === "live");
         drawSoon();
@@ -274,6 +284,7 @@ confirm.init();
 moderation.init();
 space.init();
 graph.init();
+windows.init();
 TABS.forEach((name, index) => {
   at(`${name}-tab`).addEventListener("click", () => openTab(name));
   at(`${name}-tab`).addEventListener("keydown", (event) => {

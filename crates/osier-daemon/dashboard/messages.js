@@ -6,6 +6,7 @@ import * as form from "./form.js";
 import { moment, sentence, short } from "./format.js";
 import * as grouping from "./grouping.js";
 import * as node from "./node.js";
+import * as windows from "./windows.js";
 
 /** Messages shown at first, and added by "Show older messages". */
 const PAGE = 50;
@@ -37,6 +38,8 @@ const emptyView = () => ({
   slack: 0,
   /** Undefined without a connection. @type {TimelineUpdate | undefined} */
   update: undefined,
+  /** Between two polls, while another window is live. The node has closed the timeline. */
+  isPaused: false,
   /** Why there is no connection. */
   problem: "Waiting for this node to send its messages…",
 });
@@ -93,6 +96,9 @@ export function connect() {
     // A reader who has paged back keeps those messages across a reconnect.
     size: () => Math.min(Math.max(PAGE, view.messages.size), WINDOW_MAX),
     update: apply,
+    paused() {
+      view.isPaused = true;
+    },
     lost: (problem) => lose(`Messages may be missing: ${problem}. Trying again…`),
   });
 }
@@ -105,6 +111,7 @@ export function disconnect() {
 /** @param {string} problem */
 function lose(problem) {
   view.update = undefined;
+  view.isPaused = false;
   view.problem = problem;
   onChange();
   drawSoon();
@@ -114,7 +121,8 @@ function lose(problem) {
 function apply(update) {
   keepPlace(update.put);
   // A new connection sends the whole window, without what has left it meanwhile.
-  if (!view.update) view.messages.clear();
+  if (!view.update || view.isPaused) view.messages.clear();
+  view.isPaused = false;
   view.update = update;
   for (const hash of update.drop) view.messages.delete(hash);
   for (const message of update.put) view.messages.set(message.hash, message);
@@ -236,6 +244,10 @@ async function showOlder() {
   const target = view;
   const oldest = at("messages").lastElementChild;
   target.slack = SLACK;
+  // Only an open timeline can grow.
+  windows.claim();
+  await until(() => target !== view || !view.isPaused);
+  if (target !== view) return;
   const isShort = allRows().length < target.limit + PAGE;
   if (isShort && target.update?.status.has_older) await loadOlder(target.update.id);
   if (target !== view) return;
@@ -248,10 +260,17 @@ async function showOlder() {
 /** Ends when the page has come, or cannot. The note then says why. @param {string} id */
 async function loadOlder(id) {
   const { revision } = await node.write("POST", `/v1/timelines/${id}/older`, { count: PAGE });
-  await new Promise((done) => {
+  await until(() => {
+    const { update } = view;
+    return update?.id !== id || (update.revision >= revision && !update.status.loading);
+  });
+}
+
+/** @param {() => boolean} holds Asked after each change of the timeline. */
+function until(holds) {
+  return new Promise((done) => {
     onChange = () => {
-      const { update } = view;
-      if (update?.id !== id || (update.revision >= revision && !update.status.loading)) done(null);
+      if (holds()) done(null);
     };
     // The update may have overtaken the reply.
     onChange();

@@ -3,9 +3,20 @@
 // The token lives in this tab's session storage and travels in a header. The browser never sends
 // it by itself, so another site cannot forge a request.
 
+import * as windows from "./windows.js";
+
 const TOKEN_KEY = "osier.token";
 const READ_TIMEOUT_MS = 10000;
 const RETRY_MS = { min: 250, max: 5000 };
+
+/**
+ * A window that is not live polls its streams. It keeps each open for a moment after the first
+ * event, or longer while the node is loading, and reopens it after a pause.
+ */
+const TURN_MS = { open: 200, loading: 2000, pause: 2000, check: 50 };
+
+/** The events by which the node repeats a topic's state on each connection. */
+const GREETINGS = ["state", "history_synced"];
 
 export class ApiError extends Error {
   /**
@@ -93,20 +104,24 @@ export const write = (method, path, body) =>
 export async function follow(topic, tail, signal, on) {
   let last = "";
   let wait = RETRY_MS.min;
+  /** The last text of each type of event, since the last error. @type {Map<string, string>} */
+  const said = new Map();
   while (!signal.aborted) {
     let problem = "live updates were interrupted";
     try {
       const path = `/v1/topics/${topic}/events${last ? "" : `?tail=${tail}`}`;
-      const { body } = await request(path, {
-        signal, headers: last ? { "Last-Event-ID": last } : {},
-      });
-      on.health("");
-      for await (const event of body ? events(body) : []) {
-        if (signal.aborted) return;
+      const isPaused = await listen(path, last ? { "Last-Event-ID": last } : {}, signal, (event) => {
+        on.health("");
         if (!last) on.start();
-        on.event(event);
+        const isRepeat = GREETINGS.includes(event.type) && said.get(event.type) === event.text;
+        if (!isRepeat || windows.isLive()) on.event(event);
+        said.set(event.type, event.text);
         last = event.cursor;
         wait = RETRY_MS.min;
+      });
+      if (isPaused) {
+        await nextTurn();
+        continue;
       }
     } catch (error) {
       if (error instanceof ApiError) {
@@ -116,6 +131,7 @@ export async function follow(topic, tail, signal, on) {
       }
     }
     if (signal.aborted) return;
+    said.clear();
     on.health(problem);
     await new Promise((done) => setTimeout(done, wait));
     wait = Math.min(wait * 2, RETRY_MS.max);
@@ -128,6 +144,7 @@ export async function follow(topic, tail, signal, on) {
  * @param {object} on
  * @param {() => number} on.size How many messages to ask for.
  * @param {(update: TimelineUpdate) => void} on.update
+ * @param {() => void} on.paused The timeline is closed, and the next update opens another.
  * @param {(problem: string) => void} on.lost
  */
 export const timeline = (topic, signal, on) =>
@@ -145,19 +162,22 @@ export const roster = (space, signal, on) =>
  * Follows a stream that starts with its whole state, and so needs no cursor.
  * @template T
  * @param {() => string} path @param {AbortSignal} signal
- * @param {{update: (update: T) => void, lost: (problem: string) => void}} on
+ * @param {{update: (update: T) => void, paused?: () => void, lost: (problem: string) => void}} on
  */
 async function watch(path, signal, on) {
   let wait = RETRY_MS.min;
   while (!signal.aborted) {
     let problem = "the connection to this node was lost";
     try {
-      const { body } = await request(path(), { signal });
-      for await (const update of body ? events(body) : []) {
-        if (signal.aborted) return;
+      const isPaused = await listen(path(), {}, signal, (update) => {
         if (update.type === "broken") throw new ApiError(update.error);
         on.update(update);
         wait = RETRY_MS.min;
+      });
+      if (isPaused) {
+        on.paused?.();
+        await nextTurn();
+        continue;
       }
     } catch (error) {
       if (error instanceof ApiError) problem = error.message;
@@ -166,6 +186,46 @@ async function watch(path, signal, on) {
     on.lost(problem);
     await new Promise((done) => setTimeout(done, wait));
     wait = Math.min(wait * 2, RETRY_MS.max);
+  }
+}
+
+/**
+ * Reads one connection of a stream. Returns whether it was closed to make room for other windows.
+ * @param {string} path @param {Record<string, string>} headers @param {AbortSignal} signal
+ * @param {(event: ReturnType<typeof JSON.parse>) => void} onEvent
+ */
+async function listen(path, headers, signal, onEvent) {
+  const turn = new AbortController();
+  let due = performance.now() + READ_TIMEOUT_MS;
+  let answered = 0;
+  const timer = setInterval(() => {
+    if (!windows.isLive() && performance.now() > due) turn.abort();
+  }, TURN_MS.check);
+  try {
+    const either = AbortSignal.any([signal, turn.signal]);
+    const { body } = await request(path, { headers, signal: either });
+    for await (const event of body ? events(body) : []) {
+      if (signal.aborted) break;
+      answered ||= performance.now();
+      due = answered + (event.status?.loading ? TURN_MS.loading : TURN_MS.open);
+      onEvent(event);
+    }
+    return false;
+  } catch (error) {
+    if (signal.aborted || !turn.signal.aborted) throw error;
+    if (!answered) throw new ApiError("the node did not answer");
+    return true;
+  } finally {
+    clearInterval(timer);
+    turn.abort();
+  }
+}
+
+/** Waits out the pause between two polls of a stream, or until this window is live. */
+async function nextTurn() {
+  const due = performance.now() + TURN_MS.pause;
+  while (!windows.isLive() && performance.now() < due) {
+    await new Promise((done) => setTimeout(done, TURN_MS.check));
   }
 }
 

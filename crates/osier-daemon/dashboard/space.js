@@ -63,8 +63,14 @@ export function connect(onChange) {
   if (!space?.closed) return;
   const { id } = space;
   stream = new AbortController();
+  let drawn = "";
   node.roster(id, stream.signal, {
     update(roster) {
+      text(at("roster-note"), "");
+      // A window that polls gets the same roster again and again.
+      const json = JSON.stringify(roster);
+      if (json === drawn) return;
+      drawn = json;
       draw(id, roster);
       onChange();
     },
@@ -77,7 +83,6 @@ export const disconnect = () => stream.abort();
 
 /** @param {string} id @param {Roster} roster */
 function draw(id, roster) {
-  text(at("roster-note"), "");
   at("roster").hidden = false;
   at("space-trouble").hidden = !hasTrouble(roster);
   // The space's own text is then the same sentence.

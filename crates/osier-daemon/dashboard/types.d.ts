@@ -195,6 +195,7 @@ interface StreamEvent {
   text: string;
   tone: string;
   entry?: Entry;
+  hash?: string;
   phase?: string;
   upto?: number;
 }

@@ -18,7 +18,7 @@ const FILES: &[(&str, &str)] = embed! {
     "access.js" "app.js" "chart.js" "confirm.js" "content.js" "dom.js" "form.js" "format.js"
     "graph.js" "grouping.js" "icon.svg" "invite.js" "members.js" "messages.js" "moderation.js"
     "node.js" "recovery.js" "roster.js" "sidebar.js" "space.js" "space-invites.js" "status.js" "traces.js"
-    "style.css"
+    "windows.js" "style.css"
 };
 
 /// Forbids foreign content, inline code, framing and HTML sinks. The QR code is a `data:` image.
