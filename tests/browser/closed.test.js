@@ -7,7 +7,7 @@ import { launch } from "./support/browser.js";
 import {
   audit, logIn, message, openSpace, openTab, openTopic, press, send,
 } from "./support/dashboard.js";
-import { Node } from "./support/node.js";
+import { Node, lines } from "./support/node.js";
 import { until } from "./support/wait.js";
 
 let browser;
@@ -112,6 +112,45 @@ test("an admin knows a spammer by its name and its words, and deletes those", as
   await audit(page, "closed-remove-phone");
   await press(page, "Remove");
   await until("the spam is gone", async () => (await texts()) === 0);
+});
+
+test("a member is looked for in all topics, and the dialog says how far that is", async (t) => {
+  const [{ owner, path }, guest] = await Promise.all([found(t), Node.start(t)]);
+  for (const name of lines(19, "topic")) await owner.api("POST", `${path}/topics`, { name });
+  const { link } = await owner.api("POST", `${path}/links`, { kind: "invite" });
+  await guest.api("POST", "/v1/spaces", { ticket: link });
+  const { topics } = await owner.api("GET", `${path}/roster`);
+  const last = `/v1/topics/${topics.at(-1).id}`;
+  await until("it has the topic", async () => (await guest.api("GET", last)).may_write);
+  const page = await logIn(t, browser, owner);
+  await openSpace(page, NAME);
+  await page.locator("#members li").nth(1).waitFor();
+  await page.locator("#members-search").waitFor({ state: "hidden" });
+
+  // The member writes only now, which does not change the roster.
+  const value = { subject: "profile", key: "name", value: { text: "Ada" } };
+  await guest.api("POST", `${last}/values`, value);
+  await guest.api("POST", `${last}/entries`, { entries: ["still here"] });
+  await until("it has arrived", async () => (await owner.api("GET", `${last}/messages`)).messages[0]);
+  let release;
+  const released = new Promise((done) => {
+    release = done;
+  });
+  let held = 0;
+  await page.route("**/values?*", async (route) => {
+    held += 1;
+    await released;
+    await (route.request().url().includes(topics[0].id) ? route.abort() : route.fallback());
+  });
+  await press(page, `Remove: ${guest.id.slice(0, 8)}`);
+  const dialog = page.getByRole("dialog");
+  await dialog.getByText("Still looking for names and messages: 0 of 20 topics").waitFor();
+  await until("the search has begun", () => held > 0);
+  assert.ok(held <= 2, `${held} topics are read at once`);
+  release();
+  await dialog.getByText("Calls itself “Ada”. Last wrote “still here”").waitFor();
+  await dialog.getByText("could not read all of 1 topic").waitFor();
+  await dialog.getByText("Still looking").waitFor({ state: "hidden" });
 });
 
 test("a closed topic offers no ticket and no grant, but leads to the invites", async (t) => {

@@ -7,7 +7,7 @@ import * as form from "./form.js";
  * @typedef {object} Question
  * @property {string} title
  * @property {string} subject The whole id or name of what the action applies to.
- * @property {string} [about] Helps to recognise the subject.
+ * @property {() => string} [about] Helps to recognise the subject. `refresh` asks it again.
  * @property {string} effect
  * @property {string} [option] The label of a checkbox, whose state `action` gets.
  * @property {string} verb The label of the button.
@@ -25,13 +25,19 @@ export function ask(question) {
   form.reset("confirm-form");
   text(at("confirm-title"), question.title);
   text(at("confirm-subject"), question.subject);
-  text(at("confirm-about"), question.about ?? "");
-  at("confirm-about").hidden = !question.about;
+  refresh();
   text(at("confirm-option-text"), question.option ?? "");
   at("confirm-option-field").hidden = !question.option;
   text(at("confirm-effect"), question.effect);
   text(at("confirm-submit"), question.verb);
   dialog("confirm").showModal();
+}
+
+/** Shows what is now known about the subject. */
+export function refresh() {
+  const about = pending?.about?.() ?? "";
+  text(at("confirm-about"), about);
+  at("confirm-about").hidden = !about;
 }
 
 export function init() {

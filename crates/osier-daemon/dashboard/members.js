@@ -1,9 +1,9 @@
 // The members of a closed space, with their roles and devices.
 
-import { ask } from "./confirm.js";
+import { ask, refresh } from "./confirm.js";
 import { at, find, rows, set, text } from "./dom.js";
 import * as form from "./form.js";
-import { moment, plural, short } from "./format.js";
+import { count, moment, plural, short } from "./format.js";
 import * as node from "./node.js";
 import { change, isOutside, rights, SERVER_WAIT } from "./roster.js";
 import * as traces from "./traces.js";
@@ -20,45 +20,79 @@ const EFFECTS = {
   member: "The person stays a member. The open invites that the person has made are closed.",
 };
 
-/** @type {Map<string, import("./traces.js").Trace>} */
+/** What the last whole search has found. @type {Map<string, import("./traces.js").Trace>} */
 let known = new Map();
 
-/** The roster that is shown, and whether traces are being read for it or an earlier one. */
+/** The search that runs, or else the last one. @type {import("./traces.js").Search | undefined} */
+let search;
+
 let shown = { space: "", roster: /** @type {Roster | undefined} */ (undefined) };
-let isReading = false;
+let reader = { stop: new AbortController(), busy: false, again: false };
 
 /** @param {string} space @param {Roster} roster */
 export function show(space, roster) {
-  if (space !== shown.space) known = new Map();
+  if (space !== shown.space) {
+    reader.stop.abort();
+    reader = { stop: new AbortController(), busy: false, again: false };
+    known = new Map();
+  }
   shown = { space, roster };
-  draw(space, roster);
   void readTraces();
+  draw(space, roster);
 }
 
 /** One reading at a time, because a crowd that joins changes the roster many times a second. */
 async function readTraces() {
-  const asked = shown;
-  if (isReading || !asked.roster) return;
-  isReading = true;
-  const found = await traces.find(asked.roster);
-  isReading = false;
-  if (asked.space === shown.space && shown.roster) {
-    known = found;
-    draw(shown.space, shown.roster);
+  const own = reader;
+  own.again = own.busy;
+  if (own.busy || !shown.roster) return;
+  own.busy = true;
+  await traces.find(shown.roster, own.stop.signal, showProgress);
+  own.busy = false;
+  if (own !== reader || !search) return;
+  known = search.traces;
+  draw(shown.space, shown.roster);
+  refresh();
+  if (own.again) await readTraces();
+}
+
+/** @param {import("./traces.js").Search} current */
+function showProgress(current) {
+  search = current;
+  text(at("members-search"), unsearched());
+  at("members-search").hidden = !unsearched();
+  refresh();
+}
+
+/** Says why a name or a message may be missing. */
+function unsearched() {
+  if (!search) return "";
+  const { done, total, unsure } = search;
+  if (done < total) {
+    return `Still looking for names and messages: ${count(done)} of ${plural(total, "topic")} searched.`;
   }
-  if (asked !== shown) await readTraces();
+  if (!unsure) return "";
+  return `Names and messages may be missing: this node could not read all of ${plural(unsure, "topic")}.`;
 }
 
 /** @param {string} member */
 function calledBy(member) {
-  const name = known.get(member)?.name;
+  const name = search?.traces.get(member)?.name ?? known.get(member)?.name;
   return name ? `Calls itself “${name}”. ` : "";
 }
 
 /** @param {string} member */
 function lastWords(member) {
-  const last = known.get(member)?.last;
+  const [found, earlier] = [search?.traces.get(member)?.last, known.get(member)?.last];
+  const last = found && found.time >= (earlier?.time ?? 0) ? found : earlier;
   return last ? `Last wrote “${last.text}” in ${last.topic}, ${moment(last.time)}. ` : "";
+}
+
+/** What a dialog says of a member. @param {string} member */
+function about(member) {
+  const silent = `No text of theirs is among any topic's newest ${traces.MESSAGES_PER_TOPIC} messages.`;
+  const words = lastWords(member) + unsearched();
+  return calledBy(member) + (words || silent);
 }
 
 /** @param {string} space @param {Roster} roster */
@@ -100,10 +134,12 @@ function offer(button, member, isOffered, action) {
 
 /** @param {string} space @param {string} member */
 function askToRemove(space, member) {
+  // Messages do not change the roster, so the member may have written since the last search.
+  void readTraces();
   ask({
     title: "Remove this member?",
     subject: member,
-    about: calledBy(member) + lastWords(member),
+    about: () => about(member),
     effect: EFFECTS.remove,
     option: "Also delete all that it has written, for good",
     verb: "Remove",
@@ -119,10 +155,11 @@ function askToRemove(space, member) {
 /** @param {string} space @param {string} member @param {"admin" | "member"} role */
 function askRole(space, member, role) {
   const becomes = role === "admin" ? "an admin" : "an ordinary member";
+  void readTraces();
   ask({
     title: `Make this person ${becomes}?`,
     subject: member,
-    about: calledBy(member) + lastWords(member),
+    about: () => about(member),
     effect: EFFECTS[role],
     verb: "Change role",
     waiting: SERVER_WAIT,
