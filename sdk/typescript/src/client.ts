@@ -11,11 +11,18 @@ import type {
 import type { Content } from "./content.js";
 import { type Disconnected, type FollowOptions, followTopic } from "./follow.js";
 import { Handle } from "./handle.js";
+import { type Known, refuseUnknown } from "./known.js";
 import { NODE_LANE, WriteQueue } from "./queue.js";
 import { post, type ServerTokenOptions } from "./roster.js";
 import { awaitList, SpaceHandle } from "./space.js";
 import { wellFormed } from "./text.js";
-import { type CreateTopicOptions, type PublishOptions, publish, TopicHandle } from "./topic.js";
+import {
+  type CreateTopicOptions,
+  PUBLISH_OPTIONS,
+  type PublishOptions,
+  publish,
+  TopicHandle,
+} from "./topic.js";
 import { escapeValue, spacePath, type Transport, topicPath } from "./transport.js";
 import { send } from "./write.js";
 
@@ -45,6 +52,8 @@ export interface JoinSpaceOptions extends JoinOptions {
   keepRetractions?: boolean;
 }
 
+const JOIN_OPTIONS: Known<JoinOptions> = { role: true, useRelay: true };
+
 /** The calls on a node, however it is reached. Topics and spaces go by name, id or id prefix. */
 export class Client extends Handle {
   readonly #transport: Transport;
@@ -58,13 +67,16 @@ export class Client extends Handle {
   }
 
   /** Creates a topic that this node owns. */
-  async createTopic(name: string, { writing }: CreateTopicOptions = {}): Promise<TopicHandle> {
+  async createTopic(name: string, options: CreateTopicOptions = {}): Promise<TopicHandle> {
+    refuseUnknown(options, { writing: true });
+    const { writing } = options;
     const topic = await this.#create<Topic>("/v1/topics", { name: wellFormed(name), writing });
     return new TopicHandle(this.#transport, this.#writes, topic);
   }
 
   /** Joins a topic, and resolves without waiting for its history. Joining again does no harm. */
   async joinTopic(ticket: string, options: JoinOptions = {}): Promise<TopicHandle> {
+    refuseUnknown(options, JOIN_OPTIONS);
     const body = joining(ticket, options);
     const topic = await this.#transport.request<Topic>("POST", "/v1/topics", body);
     return new TopicHandle(this.#transport, this.#writes, topic);
@@ -82,10 +94,9 @@ export class Client extends Handle {
   }
 
   /** Creates an empty space that this node owns. */
-  async createSpace(
-    name: string,
-    { closed, server }: CreateSpaceOptions = {},
-  ): Promise<SpaceHandle> {
+  async createSpace(name: string, options: CreateSpaceOptions = {}): Promise<SpaceHandle> {
+    refuseUnknown(options, { closed: true, server: true });
+    const { closed, server } = options;
     // Left out unless it is set, because a node of an earlier release refuses a field that it lacks.
     const change = post("/v1/spaces", { name, closed: closed || undefined, server });
     const space = await this.#writes.change<Space>(NODE_LANE, change);
@@ -98,6 +109,12 @@ export class Client extends Handle {
    * A closed space takes an invite, a device link or a recovery link in place of the ticket.
    */
   async joinSpace(ticket: string, options: JoinSpaceOptions = {}): Promise<SpaceHandle> {
+    refuseUnknown(options, {
+      ...JOIN_OPTIONS,
+      signal: true,
+      addressesOf: true,
+      keepRetractions: true,
+    });
     const present = options.addressesOf && wellFormed(options.addressesOf);
     const keeps = options.keepRetractions || undefined;
     const body = { ...joining(ticket, options), addresses_of: present, keep_retractions: keeps };
@@ -136,7 +153,9 @@ export class Client extends Handle {
   }
 
   /** A secret with which somebody can put closed spaces on this node. */
-  async serverToken({ spaces, expiresIn, bytesMax }: ServerTokenOptions = {}): Promise<string> {
+  async serverToken(options: ServerTokenOptions = {}): Promise<string> {
+    refuseUnknown(options, { spaces: true, expiresIn: true, bytesMax: true });
+    const { spaces, expiresIn, bytesMax } = options;
     const change = post("/v1/server-tokens", {
       spaces,
       expires_in: expiresIn,
@@ -216,5 +235,5 @@ function joining(ticket: string, { role, useRelay }: JoinOptions): object {
 /** Any other object stays an entry, so that a mistaken one fails instead of being left out. */
 function isOptions(value: unknown): value is PublishOptions {
   if (Object.prototype.toString.call(value) !== "[object Object]") return false;
-  return Object.keys(value as object).every((key) => ["force", "key", "replyTo"].includes(key));
+  return Object.keys(value as object).every((key) => Object.hasOwn(PUBLISH_OPTIONS, key));
 }

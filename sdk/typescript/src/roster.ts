@@ -3,6 +3,7 @@
 import type { Roster } from "./api.js";
 import { OsierError } from "./error.js";
 import { type Disconnected, reconnecting } from "./follow.js";
+import { refuseUnknown } from "./known.js";
 import { wellFormed, withoutLineEnd } from "./text.js";
 import type { Transport } from "./transport.js";
 import type { Change } from "./write.js";
@@ -51,6 +52,11 @@ export type Fields = Record<string, string | number | boolean | readonly string[
 export function post(path: string, fields: Fields): Change {
   const body = Object.entries(fields).map(([name, value]) => [name, clean(name, value)]);
   return { method: "POST", path, body: Object.fromEntries(body) };
+}
+
+export function recovery(options: RecoveryOptions): Fields {
+  refuseUnknown(options, { recoveryLink: true });
+  return { recovery_link: options.recoveryLink };
 }
 
 export async function* followRoster(

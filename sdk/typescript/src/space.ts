@@ -7,6 +7,7 @@ import {
   type StreamOptions,
 } from "./follow.js";
 import { Handle } from "./handle.js";
+import { refuseUnknown } from "./known.js";
 import {
   type GrantOptions,
   grant,
@@ -24,6 +25,7 @@ import {
   type RecoveryOptions,
   type RemoveOptions,
   type RosterMessage,
+  recovery,
   requireAccess,
   type SettleOptions,
 } from "./roster.js";
@@ -119,6 +121,7 @@ export class SpaceHandle extends Handle {
 
   /** As the owner or an admin, creates a topic and lists it. Its readers then join it. */
   async createTopic(name: string, options: CreateSpaceTopicOptions = {}): Promise<TopicHandle> {
+    refuseUnknown(options, { writing: true, readers: true });
     const { writing, readers } = options;
     const topic = await this.#post<Topic>("topics", { name, writing, readers });
     // The topic exists, so the call must not fail if the node is lost now. The list then lags.
@@ -127,8 +130,9 @@ export class SpaceHandle extends Handle {
   }
 
   /** As the owner or an admin, takes a topic off the list. By default, nodes keep what they have. */
-  async removeTopic(topic: string, { deleteHistory }: RemoveTopicOptions = {}): Promise<void> {
-    const query = deleteHistory ? "?delete_history=true" : "";
+  async removeTopic(topic: string, options: RemoveTopicOptions = {}): Promise<void> {
+    refuseUnknown(options, { deleteHistory: true });
+    const query = options.deleteHistory ? "?delete_history=true" : "";
     const path = `${this.#path}/topics/${escapeValue(topic)}${query}`;
     await this.#writes.change(this.id, { method: "DELETE", path });
     // The topic is removed, so the call must not fail if the node is lost now. The list then lags.
@@ -223,8 +227,9 @@ export class SpaceHandle extends Handle {
   }
 
   /** As an admin, makes a secret link with which people join as new members. */
-  invite({ uses, expiresIn }: InviteOptions = {}): Promise<string> {
-    return this.#link({ kind: "invite", uses, expires_in: expiresIn });
+  async invite(options: InviteOptions = {}): Promise<string> {
+    refuseUnknown(options, { uses: true, expiresIn: true });
+    return this.#link({ kind: "invite", uses: options.uses, expires_in: options.expiresIn });
   }
 
   /** As an admin, ends an invite, given as its link or its `key`. Those who have used it stay. */
@@ -278,10 +283,11 @@ export class SpaceHandle extends Handle {
   }
 
   /** As an admin, removes a member with all its devices, and closes all invites. */
-  remove(member: string, { keepInvites, retract }: RemoveOptions = {}): Promise<Roster> {
+  async remove(member: string, options: RemoveOptions = {}): Promise<Roster> {
+    refuseUnknown(options, { keepInvites: true, retract: true });
     // Left out unless it is set, because a node of an earlier release refuses a field that it lacks.
-    const options = { keep_invites: keepInvites, retract: retract || undefined };
-    return this.#change({ action: "remove_member", member, ...options });
+    const fields = { keep_invites: options.keepInvites, retract: options.retract || undefined };
+    return this.#change({ action: "remove_member", member, ...fields });
   }
 
   /** Ends this membership, on all its devices. Unlike `leave`, it deletes no history. */
@@ -318,13 +324,13 @@ export class SpaceHandle extends Handle {
    * As the owner, moves the space to the node that issued a token. Both servers must run. It needs
    * the recovery link, unless this node still has that.
    */
-  move(server: string, { recoveryLink }: RecoveryOptions = {}): Promise<Roster> {
-    return this.#change({ action: "move", server, recovery_link: recoveryLink });
+  async move(server: string, options: RecoveryOptions = {}): Promise<Roster> {
+    return this.#change({ action: "move", server, ...recovery(options) });
   }
 
   /** Makes another member the owner, for good. It needs the recovery link as `move` does. */
-  handOver(member: string, { recoveryLink }: RecoveryOptions = {}): Promise<Roster> {
-    return this.#change({ action: "hand_over", member, recovery_link: recoveryLink });
+  async handOver(member: string, options: RecoveryOptions = {}): Promise<Roster> {
+    return this.#change({ action: "hand_over", member, ...recovery(options) });
   }
 
   /**
@@ -332,21 +338,22 @@ export class SpaceHandle extends Handle {
    * whose removal was lost gets the topics again, so repeat that removal first. The link also lifts
    * all that is `suspended`.
    */
-  acceptLosses({ recoveryLink }: RecoveryOptions = {}): Promise<Roster> {
-    return this.#change({ action: "accept_losses", recovery_link: recoveryLink });
+  async acceptLosses(options: RecoveryOptions = {}): Promise<Roster> {
+    return this.#change({ action: "accept_losses", ...recovery(options) });
   }
 
   /**
    * As the owner, gives a space of release 0.3.0 the present rules. Nodes of that release then get
    * nothing of it. With the recovery link, given or still here, they also stop serving each other.
    */
-  upgrade({ recoveryLink }: RecoveryOptions = {}): Promise<Roster> {
-    return this.#change({ action: "upgrade", recovery_link: recoveryLink });
+  async upgrade(options: RecoveryOptions = {}): Promise<Roster> {
+    return this.#change({ action: "upgrade", ...recovery(options) });
   }
 
   /** As an admin, decides about one of the roster's `set_aside`. Fails if its number has changed. */
-  settle({ topic, device, entries }: SetAside, { take }: SettleOptions): Promise<Roster> {
-    const action = take ? "take_set_aside" : "dismiss_set_aside";
+  async settle({ topic, device, entries }: SetAside, options: SettleOptions): Promise<Roster> {
+    refuseUnknown(options, { take: true });
+    const action = options.take ? "take_set_aside" : "dismiss_set_aside";
     return this.#change({ action, topic, node: device, entries });
   }
 

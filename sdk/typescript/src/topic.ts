@@ -29,6 +29,7 @@ import {
   type StreamOptions,
 } from "./follow.js";
 import { Handle } from "./handle.js";
+import { type Known, refuseUnknown } from "./known.js";
 import {
   type GrantOptions,
   grant,
@@ -62,6 +63,8 @@ export interface PublishOptions {
   /** Makes it a reply to the message with this hash or mark. */
   replyTo?: string;
 }
+
+export const PUBLISH_OPTIONS: Known<PublishOptions> = { force: true, key: true, replyTo: true };
 
 /** `before` and `after` take a hash or a mark. Without either, the page is the newest one. */
 export interface PageOptions {
@@ -132,6 +135,7 @@ export class TopicHandle extends Handle {
 
   /** Appends a message after those of earlier calls, and resolves once it is on this node's disk. */
   async publish(content: Content, options: PublishOptions = {}): Promise<{ hash: string }> {
+    refuseUnknown(options, PUBLISH_OPTIONS);
     const [hash] = await publish(this.#writes, this.id, [content], options);
     return { hash: hash as string };
   }

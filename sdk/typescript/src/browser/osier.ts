@@ -1,5 +1,6 @@
 import { Client, type JoinSpaceOptions } from "../client.js";
 import { OsierError } from "../error.js";
+import { refuseUnknown } from "../known.js";
 import type { OpenOptions } from "../options.js";
 import type { SpaceHandle } from "../space.js";
 import { checkLocation, type Files } from "./assets.js";
@@ -29,6 +30,14 @@ export class Osier extends Client {
   }
 
   static async open(options: OpenOptions = {}): Promise<Osier> {
+    refuseUnknown(options, {
+      name: true,
+      relays: true,
+      cacheBytes: true,
+      files: true,
+      log: true,
+      onState: true,
+    });
     const { name = "default", relays, cacheBytes, log, onState } = options;
     const failure = checkBrowser() ?? checkName(name);
     if (failure) throw toError(failure);

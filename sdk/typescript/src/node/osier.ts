@@ -4,6 +4,7 @@ import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 import { Client } from "../client.js";
 import { invalidInput, OsierError } from "../error.js";
+import { refuseUnknown } from "../known.js";
 import type { OpenOptions, StartOptions } from "../options.js";
 import { HttpTransport } from "./http.js";
 import { NodeProcess } from "./process.js";
@@ -25,6 +26,13 @@ export class Osier extends Client {
 
   /** In Node.js, starts a node for this program alone. It stops with `close`, or with the program. */
   static async start(options: StartOptions): Promise<Osier> {
+    refuseUnknown(options, {
+      dataDir: true,
+      listenP2p: true,
+      settings: true,
+      binary: true,
+      onLog: true,
+    });
     // The default directory is not used, because it belongs to the user's own `osier run`.
     if (!options?.dataDir) {
       const hint = 'pass the directory for its key and history, as in { dataDir: "data" }';
@@ -45,8 +53,10 @@ export class Osier extends Client {
   }
 
   /** Connects to a node that is already running. `close` leaves that node running. */
-  static async connect({ dataDir }: { dataDir?: string } = {}): Promise<Osier> {
-    const osier = new Osier(dataDir);
+  static async connect(options: { dataDir?: string } = {}): Promise<Osier> {
+    // A mistyped `dataDir` would select the default node. Beside it, the options of `start` do no harm.
+    if (options.dataDir === undefined) refuseUnknown(options, { dataDir: true });
+    const osier = new Osier(options.dataDir);
     osier.#id = (await osier.#transport.request<{ node: string }>("GET", "/v1/node")).node;
     return osier;
   }
