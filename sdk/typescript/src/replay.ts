@@ -35,6 +35,11 @@ const OPENING_TEXT = "Waiting for this node to open the topic.";
 const READING_TEXT = "Reading the stored messages.";
 const LOSS_TEXT = "All that is left is here. Messages may have been lost with a server.";
 
+/** The sentences of a topic's own status while an archive is away. */
+const IN_REACH_TEXT = "All that can be reached is here.";
+const LOSS_WARNING = "Some earlier messages may have been lost with a server.";
+const AWAY_WARNING = "A server cannot be reached, and may have more.";
+
 /** It does not say "whole", because no event tells of a loss that is declared later. */
 const COMPLETE_TEXT = "The history is up to date.";
 
@@ -55,6 +60,11 @@ function incomplete(code: Code, details: string): ReplayStatus {
   return { complete: false, code, text: TEXTS[code], details, error: null };
 }
 
+function completeText(hasLoss: boolean, isAway: boolean): string {
+  if (!isAway) return hasLoss ? LOSS_TEXT : COMPLETE_TEXT;
+  return [IN_REACH_TEXT, ...(hasLoss ? [LOSS_WARNING] : []), AWAY_WARNING].join(" ");
+}
+
 /** Passes a topic's whole history to a callback, and then its new messages, until you close it. */
 export class Replay extends Handle {
   /** Resolves once the callback has had the whole history. Rejects if the replay ends before that. */
@@ -68,7 +78,7 @@ export class Replay extends Handle {
   #reject: (error: Error) => void = () => {};
   #status: ReplayStatus = incomplete("loading", OPENING_TEXT);
   #cursor = "start";
-  #completeText = COMPLETE_TEXT;
+  #hasLoss = false;
   #hasDelivered = false;
   #wasComplete = false;
 
@@ -127,7 +137,7 @@ export class Replay extends Handle {
       this.#hasDelivered = true;
       await this.#callback(message as ReplayMessage);
     } else if (event.type === "state") {
-      this.#completeText = event.status.lost_before ? LOSS_TEXT : COMPLETE_TEXT;
+      this.#hasLoss = Boolean(event.status.lost_before);
       // A state comes before the entries that it counts.
       const { complete, code = "loading", text } = event.status;
       const waiting = incomplete("loading", detailsOf(event.status));
@@ -136,7 +146,7 @@ export class Replay extends Handle {
       this.#show(complete ? incomplete("loading", READING_TEXT) : waiting);
     } else if (event.type === "history_synced") {
       const isComplete = event.coverage === "complete" && !event.as_of;
-      const text = this.#completeText;
+      const text = completeText(this.#hasLoss, Boolean(event.away?.length));
       const whole = { complete: true, code: "complete", text, details: text, error: null };
       this.#show(isComplete ? whole : incomplete("unconfirmed", event.text));
     } else if (event.type === "gap" || event.type === "withdrawn") {

@@ -14,6 +14,11 @@ _OPENING_TEXT = "Waiting for this node to open the topic."
 _READING_TEXT = "Reading the stored messages."
 _LOSS_TEXT = "All that is left is here. Messages may have been lost with a server."
 
+# The sentences of a topic's own status while an archive is away.
+_IN_REACH_TEXT = "All that can be reached is here."
+_LOSS_WARNING = "Some earlier messages may have been lost with a server."
+_AWAY_WARNING = "A server cannot be reached, and may have more."
+
 # It does not say "whole", because no event tells of a loss that is declared later.
 _COMPLETE_TEXT = "The history is up to date."
 
@@ -47,6 +52,12 @@ def _incomplete(code: str, details: str) -> ReplayStatus:
     return ReplayStatus(False, TEXTS[code], code=code, details=details)
 
 
+def _complete_text(has_loss: bool, is_away: bool) -> str:
+    if not is_away:
+        return _LOSS_TEXT if has_loss else _COMPLETE_TEXT
+    return " ".join([_IN_REACH_TEXT, *([_LOSS_WARNING] if has_loss else []), _AWAY_WARNING])
+
+
 def _opening(topic: Mapping[str, Any]) -> ReplayStatus:
     """A topic's state comes before the entries that it counts."""
     if topic["complete"]:
@@ -64,7 +75,7 @@ class ReplayState(Stream):
         super().__init__(path("topics", topic, "events", whole=True))
         self._topic = topic
         self._has_delivered = False
-        self._complete_text = _COMPLETE_TEXT
+        self._has_loss = False
         self.status = _incomplete("loading", _OPENING_TEXT)
         self.was_complete = False
 
@@ -81,10 +92,10 @@ class ReplayState(Stream):
         if kind == "state":
             status = event["status"]
             self._show(_opening(status))
-            self._complete_text = _LOSS_TEXT if "lost_before" in status else _COMPLETE_TEXT
+            self._has_loss = "lost_before" in status
         elif kind == "history_synced":
             is_complete = event["coverage"] == "complete" and not event.get("as_of")
-            text = self._complete_text
+            text = _complete_text(self._has_loss, bool(event.get("away")))
             whole = ReplayStatus(True, text, code="complete", details=text)
             self._show(whole if is_complete else _incomplete("unconfirmed", event["text"]))
         elif kind in ("gap", "withdrawn") and self._has_delivered:

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { binary, emptyDir } from "../support.js";
 import { numbers, until } from "../wait.js";
 import type { Served } from "./served.js";
-import { type Cases, nextOf, outcomes, ownTopic, ref, stored } from "./support.js";
+import { type Cases, client, newName, nextOf, outcomes, ownTopic, ref, stored } from "./support.js";
 
 export const HTTP: Cases<Served> = {
   async "no call passes the environment's proxy"(t, subject) {
@@ -44,6 +44,31 @@ export const HTTP: Cases<Served> = {
     await subject.start();
     await topic.publish("d");
     assert.deepEqual(await stored(topic), ["d"]);
+  },
+
+  async "a replay says that an archive is away"(t, subject) {
+    const [owner, archive] = [await subject.owner(t), await subject.owner(t)];
+    const original = await owner.createTopic(newName());
+    await original.grant(archive.id, { role: "archive" });
+    const copy = await archive.joinTopic(await original.ticket(), { role: "archive" });
+    await until("the archive has synced", async () => (await copy.status()).complete);
+    const topic = await (await client(t, subject)).joinTopic(await original.ticket());
+    const earlier = await subject.driver.record(ref(topic));
+    await until("both archives are in reach", async () => {
+      return (await earlier.status()).text === "The history is up to date.";
+    });
+
+    await archive.close();
+    let text = "";
+    await until("the topic misses the archive", async () => {
+      const status = await topic.status();
+      text = status.text;
+      return status.complete && status.away.length > 0;
+    });
+    const later = await subject.driver.record(ref(topic));
+    await later.complete();
+    assert.equal((await later.status()).text, text);
+    await until("the open replay says so too", async () => (await earlier.status()).text === text);
   },
 
   async "after a restore, a stream says what it cannot resume"(t, subject) {
