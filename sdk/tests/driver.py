@@ -69,6 +69,9 @@ class Recorder:
     def status(self) -> Any:
         return self._replay.status
 
+    def error_code(self) -> str | None:
+        return getattr(self._replay.status.error, "code", None)
+
 
 class AsyncRecorder(Recorder):
     async def _receive(self, message: ReplayMessage) -> None:

@@ -1,4 +1,4 @@
-import type { Message } from "./api.js";
+import type { Message, Role } from "./api.js";
 import { isMessage, type TopicMessage, topicMessage } from "./content.js";
 import { closed, hasCode, OsierError } from "./error.js";
 import { type Disconnected, reconnecting } from "./follow.js";
@@ -78,6 +78,8 @@ export class Replay extends Handle {
   #reject: (error: Error) => void = () => {};
   #status: ReplayStatus = incomplete("loading", OPENING_TEXT);
   #cursor = "start";
+  /** This node's role in the last `state`. */
+  #role: Role | undefined;
   #hasLoss = false;
   #hasDelivered = false;
   #wasComplete = false;
@@ -121,7 +123,8 @@ export class Replay extends Handle {
 
   async #read(): Promise<void> {
     const { signal } = this.#abort;
-    const path = (): string => withQuery(this.#path, { whole: true, from: this.#cursor });
+    // Asking for the whole topic again would undo a change of role, which also ends the stream.
+    const path = (): string => withQuery(this.#path, { whole: !this.#role, from: this.#cursor });
     for await (const event of reconnecting<Message>(this.#transport, path, signal)) {
       if (signal.aborted) break;
       await this.#receive(event);
@@ -137,6 +140,7 @@ export class Replay extends Handle {
       this.#hasDelivered = true;
       await this.#callback(message as ReplayMessage);
     } else if (event.type === "state") {
+      this.#adoptRole(event.role);
       this.#hasLoss = Boolean(event.status.lost_before);
       // A state comes before the entries that it counts.
       const { complete, code = "loading", text } = event.status;
@@ -158,6 +162,17 @@ export class Replay extends Handle {
     } else if (STEPS.includes(event.type) && !this.#status.complete) {
       this.#show(incomplete("loading", event.text));
     }
+  }
+
+  /** A light node reports the role `replay`. One that has it at first keeps the rest in a bucket. */
+  #adoptRole(role: Role): void {
+    if (role === "replay" && this.#role && this.#role !== role) {
+      const error = "the topic's role was changed, and this node now keeps only recent messages";
+      const hint = "a new replay would make it keep all of them again";
+      // An app answers `start_over` with a new replay, which would undo the change.
+      throw new OsierError(error, hint, undefined, "conflict");
+    }
+    this.#role = role;
   }
 
   #show(status: ReplayStatus): void {

@@ -75,6 +75,8 @@ class ReplayState(Stream):
         super().__init__(path("topics", topic, "events", whole=True))
         self._topic = topic
         self._has_delivered = False
+        # This node's role in the last "state".
+        self._role: str | None = None
         self._has_loss = False
         self.status = _incomplete("loading", _OPENING_TEXT)
         self.was_complete = False
@@ -84,12 +86,14 @@ class ReplayState(Stream):
         kind = event["type"]
         if kind != "disconnected":
             after = {"from": event["cursor"]}
-            self._route = path("topics", self._topic, "events", whole=True, **after)
+            # Asking for the whole topic again would undo a change of role, which ends the stream.
+            self._route = path("topics", self._topic, "events", **after)
         if kind == "entry":
             message = parse_replay_message(event["entry"])
             self._has_delivered |= message is not None
             return message
         if kind == "state":
+            self._adopt_role(event["role"])
             status = event["status"]
             self._show(_opening(status))
             self._has_loss = "lost_before" in status
@@ -115,6 +119,15 @@ class ReplayState(Stream):
         if not self.was_complete and self.status.error is not None:
             raise self.status.error
         return self.was_complete
+
+    def _adopt_role(self, role: str) -> None:
+        """A light node reports "replay". One that does so at first keeps the rest in a bucket."""
+        if role == "replay" and self._role not in (None, role):
+            error = "the topic's role was changed, and this node now keeps only recent messages"
+            hint = "a new replay would make it keep all of them again"
+            # An app answers "start_over" with a new replay, which would undo the change.
+            raise OsierError(error, hint, code="conflict")
+        self._role = role
 
     def _show(self, status: ReplayStatus) -> None:
         if self.status.error is None:

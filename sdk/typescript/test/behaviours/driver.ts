@@ -87,6 +87,10 @@ class Recorder {
     return { complete, code, text, details };
   }
 
+  errorCode(): string | undefined {
+    return (this.#replay.status.error as Sdk.OsierError | null)?.code;
+  }
+
   close(): void {
     this.#replay.close();
   }

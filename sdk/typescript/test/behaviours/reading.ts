@@ -47,6 +47,38 @@ export const READING: Cases = {
     );
   },
 
+  async "a replay ends when its topic is made light, which then holds"(t, subject) {
+    const owner = await subject.owner(t);
+    const original = await owner.createTopic(newName());
+    await owner.publish(original.id, ...MANY);
+    const [node, ticket] = [await client(t, subject), await original.ticket()];
+    const topic = await node.joinTopic(ticket, { role: "light" });
+    const replay = await subject.driver.record(ref(topic));
+    await replay.complete();
+
+    await node.joinTopic(ticket, { role: "light" });
+    await until("it has ended", async () => {
+      assert.equal((await topic.info()).role, "replay");
+      return (await replay.status()).code === "ended";
+    });
+    assert.equal(await replay.errorCode(), "conflict");
+    assert.equal((await topic.info()).role, "replay");
+    assert.equal((await replay.seen()).length, MANY.length);
+  },
+
+  async "a replay in a light space outlasts a restart"(t, subject) {
+    const original = await (await subject.owner(t)).createSpace(newName());
+    const { id } = await original.createTopic(newName());
+    const node = await client(t, subject);
+    const space = await node.joinSpace(await original.ticket(), { role: "light" });
+    const topic = await space.topic(id);
+    const replay = await subject.driver.record(ref(topic));
+    await replay.complete();
+    await subject.plan(["kill"]);
+    await topic.publish("live");
+    await until("it has gone on", async () => (await replay.seen()).includes("live"));
+  },
+
   async "a replay without its archive waits, and says why"(t, subject) {
     const owner = await subject.owner(t);
     const ticket = await (await owner.createTopic(newName())).ticket();
