@@ -29,6 +29,12 @@ def test_names_text_and_bytes_arrive_unchanged(node: Node) -> None:
     assert (texts(first), second["items"]) == ([text], [{"base64": "/w=="}])
 
 
+def test_a_subject_must_be_text(node: Node) -> None:
+    topic = Osier(node.data_dir).topic("lobby")
+    with pytest.raises(TypeError, match="`subject` takes a hash, a mark or a name, not NoneType"):
+        topic.set(None, "key", "value")  # type: ignore[arg-type]
+
+
 def test_texts_returns_only_messages(node: Node, tmp_path: Path) -> None:
     osier = Osier(node.data_dir)
     absent = Node(tmp_path / "absent").run("topic", "new", "photos", "--json")

@@ -132,6 +132,8 @@ def set_value(
     topic: str, subject: str, key: str, content: str | bytes | None, force: bool
 ) -> Write:
     """A repeat sets the same value again, before any later write of this client."""
+    if not isinstance(subject, str):
+        raise TypeError(f"`subject` takes a hash, a mark or a name, not {type(subject).__name__}")
     body = {
         # The same as in the URL that reads it.
         "subject": well_formed(without_line_end(subject)),
