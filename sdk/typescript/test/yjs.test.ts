@@ -5,9 +5,10 @@ import { cpSync, mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { type TestContext, test } from "node:test";
-import { fileURLToPath } from "node:url";
+import { fileURLToPath, pathToFileURL } from "node:url";
 import { Osier } from "osier-client";
-import { emptyDir, LIMIT, numbers, until } from "./support.js";
+import * as Y from "yjs";
+import { emptyDir, LIMIT, numbers, start, until } from "./support.js";
 
 const sdk = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -61,4 +62,25 @@ test("the Yjs example begins a document once, and its edits converge", LIMIT, as
     assert.deepEqual(await once(second.app, "exit"), [0, null]);
   }
   assert.equal(first.shown().at(-1)?.split("# Notes").length, 2);
+});
+
+test("a Yjs update that has failed is published after the next one", LIMIT, async (t) => {
+  const { share } = await import(pathToFileURL(join(example, "share.js")).href);
+  const [owner, member] = [await start(t), await start(t)];
+  const original = await owner.createTopic("notes", { writing: "granted" });
+  const joined = await member.joinTopic(await original.ticket());
+  const [theirs, mine] = [new Y.Doc(), new Y.Doc()];
+  const errors: unknown[] = [];
+  const options = { onError: (error: unknown) => errors.push(error) };
+  await share(original, theirs, options).complete;
+  await share(joined, mine, options).complete;
+
+  mine.getText().insert(0, "one");
+  mine.getText().insert(3, " two");
+  await until("both writes have failed", () => errors.length === 2);
+  await original.grant(member.id, { role: "writer" });
+  await until("the grant has arrived", async () => (await joined.info()).may_write === true);
+  mine.getText().insert(7, " three");
+  await until("the owner has all edits", () => theirs.getText().toString() === "one two three");
+  assert.equal(errors.length, 2);
 });
