@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::{
-    Badge, Entry, Hex, Role, for_operator, hex, state_code::StateCode, warning::Warning, wording,
+    Away, Badge, Entry, Hex, Role, for_operator, hex, state_code::StateCode, warning::Warning,
+    wording,
 };
 
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
@@ -65,6 +66,9 @@ pub struct SpaceState {
     #[serde(default)]
     #[schema(required)]
     pub incomplete: Vec<IncompleteTopic>,
+    /// The archives that are out of reach. `complete` leaves out what they took after their `since`.
+    #[serde(default)]
+    pub away: Vec<Away>,
     #[serde(default)]
     #[schema(required)]
     pub badge: Badge,
@@ -315,17 +319,21 @@ impl SpaceState {
         access: Option<RosterAccess>,
     ) -> Self {
         let incomplete = IncompleteTopic::all(completion);
-        let (badge, details) = wording::space::describe(state, &incomplete, access);
+        let away: Vec<Away> = completion.away.iter().map(Away::new).collect();
+        let (badge, details) = wording::space::describe(state, &incomplete, &away, access);
         let code = StateCode::of_space(&state.verdict, &incomplete, access);
         let loss = access
             .and_then(|access| access.lost_before)
             .map(|_| Warning::Lost);
+        let absence = (!away.is_empty()).then_some(Warning::Away);
+        let warnings: Vec<Warning> = loss.into_iter().chain(absence).collect();
         Self {
             complete: completion.is_complete(),
             incomplete,
+            away,
             badge,
             code: code.as_str().to_owned(),
-            text: wording::end_user::space_text(code, loss.as_slice()),
+            text: wording::end_user::space_text(code, &warnings),
             details,
             cursor: None,
             verdict: match state.verdict {

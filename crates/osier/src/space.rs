@@ -27,7 +27,7 @@ pub use cursor::SpaceCursor;
 pub use grants::GrantScope;
 pub use messages::{SpaceMessage, SpaceMessageWatch, SpaceUpdate};
 use osier_core::{Control, Manifest, Role, Ticket, TopicId, Writing};
-use osier_policy::{SpaceManifest, TopicHistory};
+use osier_policy::SpaceManifest;
 use osier_roster::Appearance;
 use osier_runtime::{NodeError, is_space};
 use osier_status::CommandError;
@@ -35,7 +35,7 @@ use osier_task::AbortHandle;
 pub use unread::{UnreadTopic, UnreadUpdate, UnreadWatch};
 pub use watch::{SpaceEvent, SpaceMember, SpaceState, SpaceWatch};
 
-use self::completion::{Observed, PENDING, history_in};
+use self::completion::{Observed, TopicVerdict};
 use crate::{
     error::{Error, Result},
     leftover::LastCopies,
@@ -418,16 +418,16 @@ impl Space {
     async fn observe(&self) -> Result<Observed> {
         let mut observed = Observed::default();
         // Before the list is read, so that the list is at least as new as this verdict.
-        let control = history_of(&self.control).await?;
+        let control = verdict_of(&self.control).await?;
         let manifest = self.manifest()?;
         for listed in manifest.iter().flat_map(Manifest::topics) {
             let id = listed.ticket()?.topic();
             observed.names.insert(id, listed.name.clone());
             if let Ok(topic) = self.node.topic(id) {
-                observed.histories.insert(id, history_of(&topic).await?);
+                observed.topics.insert(id, verdict_of(&topic).await?);
             }
         }
-        observed.histories.insert(self.id(), control);
+        observed.topics.insert(self.id(), control);
         observed.manifest = manifest.map(|manifest| SpaceManifest {
             version: manifest.version(),
             topics: observed.names.keys().copied().collect(),
@@ -457,9 +457,11 @@ fn tickets_in(manifest: Option<&Manifest>) -> Result<Vec<Ticket>> {
     listed.map(|topic| Ok(topic.ticket()?)).collect()
 }
 
-async fn history_of(topic: &Topic) -> Result<TopicHistory> {
+async fn verdict_of(topic: &Topic) -> Result<TopicVerdict> {
     let state = topic.info().await?.state;
-    Ok(state.as_ref().map_or(PENDING, history_in))
+    Ok(state
+        .as_ref()
+        .map_or(TopicVerdict::PENDING, TopicVerdict::of))
 }
 
 #[cfg(test)]

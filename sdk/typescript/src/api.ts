@@ -208,6 +208,8 @@ export interface SpaceStatus {
   /** Whether the list and every topic on it are complete. `synced` says less. */
   complete: boolean;
   incomplete: { id: string; name: string; reason: string }[];
+  /** The archives that are out of reach. Absent if the node is of an earlier release. */
+  away?: Schemas["Away"][];
   badge: Schemas["Badge"];
   /** Absent if the node is of an earlier release. */
   code?: string;

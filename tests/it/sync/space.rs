@@ -223,6 +223,27 @@ fn assert_incomplete(node: &Node, topic: &str) {
     assert!(list.contains("not complete"), "{list}");
 }
 
+#[test]
+fn a_space_names_an_archive_that_is_away() {
+    let owner = Node::start();
+    let ticket = owner.ok(&["space", "new", "guild"]);
+    owner.ok(&["space", "topic", "guild", "general"]);
+    let archive = Node::start();
+    owner.ok(&["grant", "guild", &archive.id(), "--role", "archive"]);
+    archive.ok(&["space", "join", ticket.trim(), "--role", "archive"]);
+    let is_alone = |space: &Value| space["complete"] == true && space["away"] == json!([]);
+    until_space(&archive, is_alone);
+    until_space(&owner, is_alone);
+
+    let id = archive.id();
+    archive.stop();
+    let space = until_space(&owner, |space| space["away"][0]["node"] == id);
+    let text = space["text"].as_str().unwrap();
+    assert!(text.contains("may have more"), "{text}");
+    let shown = owner.ok(&["space", "show", "guild"]);
+    assert!(shown.contains(&format!("more: {}", &id[..8])), "{shown}");
+}
+
 /// An archive that the owner has granted completes others while the owner is away.
 #[test]
 fn a_granted_archive_answers_for_its_owner() {

@@ -5,7 +5,7 @@ use std::fmt;
 use osier::{SpaceStanding, SpaceState, SpaceVerdict, internal::RosterAccess};
 
 use super::{HAS_COMMANDS, join, roster, short_list, status_text};
-use crate::{Badge, BadgeKind, IncompleteTopic, Shortfall, SpaceMessage, WithdrawReason};
+use crate::{Away, Badge, BadgeKind, IncompleteTopic, Shortfall, SpaceMessage, WithdrawReason};
 
 const WAITING_FOR_LIST: &str = "Waiting for the list of topics.";
 
@@ -13,9 +13,14 @@ const WAITING_FOR_LIST: &str = "Waiting for the list of topics.";
 pub(crate) fn describe(
     state: &SpaceState,
     incomplete: &[IncompleteTopic],
+    away: &[Away],
     access: Option<RosterAccess>,
 ) -> (Badge, String) {
-    let (badge, text) = describe_sync(state, incomplete);
+    let (badge, mut text) = describe_sync(state, incomplete);
+    if !away.is_empty() {
+        let archives = short_list(away.iter().map(|away| away.node.short().to_owned()));
+        text = format!("{text} Archives that are away, and may have more: {archives}.");
+    }
     let Some(access) = access else {
         return (badge, text);
     };

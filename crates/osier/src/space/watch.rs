@@ -9,8 +9,8 @@ use std::{
 use futures_util::FutureExt;
 use osier_core::{Control, Kind, Retraction, TopicId};
 use osier_policy::{
-    Shortfall, SpaceChange, SpaceFacts, SpaceManifest, SpaceVerdict, TopicHistory, TopicState,
-    WithdrawReason, space_change, space_verdict,
+    Shortfall, SpaceChange, SpaceFacts, SpaceManifest, SpaceVerdict, TopicState, WithdrawReason,
+    space_change, space_verdict,
 };
 use osier_status::SyncEvent;
 use osier_task::{JoinSet, sleep};
@@ -19,7 +19,7 @@ use tokio::sync::mpsc;
 use super::{
     RosterWatch, Space, SpaceCompletion, SpaceCursor, SpaceMessage, SpaceUpdate,
     closed::AdminRetractions,
-    completion::{Observed, PENDING, history_in, history_when},
+    completion::{Observed, TopicVerdict},
     tickets_in,
 };
 use crate::{
@@ -34,8 +34,6 @@ use crate::{
 /// Queued changes of all topics, each of which may be a message of 1 MiB. When it is full, the topics'
 /// streams wait and lose nothing.
 const CHANGES_WAITING_MAX: usize = 32;
-
-const FAILED: TopicHistory = TopicHistory::Incomplete(Shortfall::Failed);
 
 /// Delay before retrying a topic that is being reopened.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
@@ -108,7 +106,7 @@ pub struct SpaceMember {
 
 #[derive(Debug)]
 enum Change {
-    History(TopicId, TopicHistory),
+    Verdict(TopicId, TopicVerdict),
     Manifest,
     Access(TopicId),
     /// For a stream with messages, with its topic and the resume point after it.
@@ -333,7 +331,7 @@ impl SpaceWatch {
         let before = self.reported.replace(state.clone());
         let mut before = before.map_or(SpaceVerdict::ControlPending, |state| state.verdict);
         // An equal verdict with another completion is news to those who wait for `Synced`.
-        if before == state.verdict && self.completion != completion {
+        if before == state.verdict && self.completion.incomplete != completion.incomplete {
             before = SpaceVerdict::ControlPending;
         }
         self.completion = completion;
@@ -346,14 +344,15 @@ impl SpaceWatch {
     /// Applies a change, or returns the update that it carries.
     async fn take(&mut self, change: Change) -> Result<Option<Box<SpaceUpdate>>> {
         match change {
-            Change::History(id, history) => {
+            Change::Verdict(id, verdict) => {
                 self.is_report_due = true;
-                self.observed.histories.insert(id, history);
+                let has_failed = verdict.has_failed();
+                self.observed.topics.insert(id, verdict);
                 if id == self.space.id() {
                     // A state can precede the entries that it counts.
                     self.read_manifest().await?;
                     self.help_failed_topics().await?;
-                } else if history == FAILED && self.is_listed(id) {
+                } else if has_failed && self.observed.is_listed(id) {
                     self.space.introduce_archives(id).await?;
                 }
             }
@@ -363,7 +362,7 @@ impl SpaceWatch {
             }
             Change::Access(id) if id == self.space.id() => self.space.copy_after_fork()?,
             Change::Access(_) => {}
-            Change::Update(id, cursor, mut update) if self.is_listed(id) => {
+            Change::Update(id, cursor, mut update) if self.observed.is_listed(id) => {
                 // The topic's stream has the handle from before any rename.
                 if let Some(topic) = update.topic_mut()
                     && self
@@ -390,20 +389,18 @@ impl SpaceWatch {
     }
 
     fn take_listed_again(&mut self) -> Option<Topic> {
-        let id = *self.skipped.iter().find(|id| self.is_listed(**id))?;
+        let id = *self
+            .skipped
+            .iter()
+            .find(|id| self.observed.is_listed(**id))?;
         self.skipped.remove(&id);
         self.space.node.topic(id).ok()
     }
 
-    fn is_listed(&self, id: TopicId) -> bool {
-        let manifest = self.observed.manifest.as_ref();
-        manifest.is_some_and(|manifest| manifest.topics.contains(&id))
-    }
-
     /// The control topic may have found an archive since these topics were joined.
     async fn help_failed_topics(&mut self) -> Result<()> {
-        for (&id, &history) in &self.observed.histories {
-            if history == FAILED && self.is_listed(id) {
+        for (&id, verdict) in &self.observed.topics {
+            if verdict.has_failed() && self.observed.is_listed(id) {
                 self.space.introduce_archives(id).await?;
             }
         }
@@ -449,7 +446,7 @@ impl SpaceWatch {
         let topic = match self.space.node.topic(id) {
             Ok(topic) => topic,
             Err(Error::UnknownTopic(_)) => {
-                self.observed.histories.remove(&id);
+                self.observed.topics.remove(&id);
                 self.cursors.remove(&id);
                 if id == self.space.id() {
                     self.streams.abort_all();
@@ -490,7 +487,7 @@ impl SpaceWatch {
         if let Ok(watch) = watch {
             self.follow(topic, watch);
         } else if self.followed.insert(id) {
-            self.observed.histories.remove(&id);
+            self.observed.topics.remove(&id);
             self.streams.spawn(async move {
                 sleep(RETRY_DELAY).await;
                 (id, None)
@@ -592,7 +589,7 @@ async fn change_in(topic: &Topic, at: Cursor, event: Event) -> Option<Change> {
                 _ => None,
             }
         }
-        Event::Sync(event) => Some(Change::History(topic.id(), history_after(&event)?)),
+        Event::Sync(event) => Some(Change::Verdict(topic.id(), verdict_after(&event)?)),
         Event::Broken(error) => Some(Change::Broken(error)),
     }
 }
@@ -628,14 +625,14 @@ impl From<SpaceChange> for SpaceEvent {
     }
 }
 
-fn history_after(event: &SyncEvent) -> Option<TopicHistory> {
+fn verdict_after(event: &SyncEvent) -> Option<TopicVerdict> {
     match event {
-        SyncEvent::State(state) => Some(history_in(state)),
+        SyncEvent::State(state) => Some(TopicVerdict::of(state)),
         // `CaughtUp` does not say to what extent. This event follows it.
-        SyncEvent::HistorySynced(synced) => Some(history_when(synced)),
-        SyncEvent::HistorySyncFailed { .. } => Some(FAILED),
-        SyncEvent::Diverged { .. } => Some(TopicHistory::Incomplete(Shortfall::Diverged)),
-        SyncEvent::Behind { .. } => Some(PENDING),
+        SyncEvent::HistorySynced(synced) => Some(TopicVerdict::synced(synced)),
+        SyncEvent::HistorySyncFailed { .. } => Some(TopicVerdict::incomplete(Shortfall::Failed)),
+        SyncEvent::Diverged { .. } => Some(TopicVerdict::incomplete(Shortfall::Diverged)),
+        SyncEvent::Behind { .. } => Some(TopicVerdict::PENDING),
         _ => None,
     }
 }

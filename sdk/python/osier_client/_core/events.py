@@ -3,7 +3,7 @@
 import builtins
 from typing import Literal, NotRequired, TypeAlias, TypedDict
 
-from ..schema import Badge, Entry, Role, Roster, When
+from ..schema import Away, Badge, Entry, Role, Roster, When
 
 
 class Disconnected(TypedDict):
@@ -56,6 +56,7 @@ class SpaceStatus(TypedDict):
 
     complete: bool
     incomplete: list[IncompleteTopic]
+    away: NotRequired[list[Away]]
     text: str
     badge: Badge
     verdict: str
