@@ -11,7 +11,7 @@ import type {
 import type { Content } from "./content.js";
 import { type Disconnected, type FollowOptions, followTopic } from "./follow.js";
 import { Handle } from "./handle.js";
-import { type Known, refuseUnknown } from "./known.js";
+import { type Known, refuseMistyped } from "./known.js";
 import { NODE_LANE, WriteQueue } from "./queue.js";
 import { post, type ServerTokenOptions } from "./roster.js";
 import { awaitList, SpaceHandle } from "./space.js";
@@ -68,7 +68,7 @@ export class Client extends Handle {
 
   /** Creates a topic that this node owns. */
   async createTopic(name: string, options: CreateTopicOptions = {}): Promise<TopicHandle> {
-    refuseUnknown(options, { writing: true });
+    refuseMistyped(options, { writing: true });
     const { writing } = options;
     const topic = await this.#create<Topic>("/v1/topics", { name: wellFormed(name), writing });
     return new TopicHandle(this.#transport, this.#writes, topic);
@@ -76,7 +76,7 @@ export class Client extends Handle {
 
   /** Joins a topic, and resolves without waiting for its history. Joining again does no harm. */
   async joinTopic(ticket: string, options: JoinOptions = {}): Promise<TopicHandle> {
-    refuseUnknown(options, JOIN_OPTIONS);
+    refuseMistyped(options, JOIN_OPTIONS);
     const body = joining(ticket, options);
     const topic = await this.#transport.request<Topic>("POST", "/v1/topics", body);
     return new TopicHandle(this.#transport, this.#writes, topic);
@@ -95,7 +95,7 @@ export class Client extends Handle {
 
   /** Creates an empty space that this node owns. */
   async createSpace(name: string, options: CreateSpaceOptions = {}): Promise<SpaceHandle> {
-    refuseUnknown(options, { closed: true, server: true });
+    refuseMistyped(options, { closed: true, server: true });
     const { closed, server } = options;
     // Left out unless it is set, because a node of an earlier release refuses a field that it lacks.
     const change = post("/v1/spaces", { name, closed: closed || undefined, server });
@@ -109,7 +109,7 @@ export class Client extends Handle {
    * A closed space takes an invite, a device link or a recovery link in place of the ticket.
    */
   async joinSpace(ticket: string, options: JoinSpaceOptions = {}): Promise<SpaceHandle> {
-    refuseUnknown(options, {
+    refuseMistyped(options, {
       ...JOIN_OPTIONS,
       signal: true,
       addressesOf: true,
@@ -154,7 +154,7 @@ export class Client extends Handle {
 
   /** A secret with which somebody can put closed spaces on this node. */
   async serverToken(options: ServerTokenOptions = {}): Promise<string> {
-    refuseUnknown(options, { spaces: true, expiresIn: true, bytesMax: true });
+    refuseMistyped(options, { spaces: true, expiresIn: true, bytesMax: true });
     const { spaces, expiresIn, bytesMax } = options;
     const change = post("/v1/server-tokens", {
       spaces,

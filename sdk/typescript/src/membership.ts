@@ -2,7 +2,7 @@
 
 import type { GrantRole } from "./api.js";
 import { invalidInput } from "./error.js";
-import { refuseUnknown } from "./known.js";
+import { refuseMistyped } from "./known.js";
 import { escapeValue, type Transport, withQuery } from "./transport.js";
 import type { Change } from "./write.js";
 
@@ -30,7 +30,7 @@ export async function ticket(transport: Transport, path: string): Promise<string
 }
 
 export function grant(path: string, node: string, options: GrantOptions): Change {
-  refuseUnknown(options, { role: true, rank: true });
+  refuseMistyped(options, { role: true, rank: true });
   // The API's default is `archive`, which is too much trust to give by a slip in JavaScript.
   if (!options?.role) {
     throw invalidInput("a grant needs a role", 'pass { role: "writer" } or { role: "archive" }');
@@ -40,12 +40,12 @@ export function grant(path: string, node: string, options: GrantOptions): Change
 }
 
 export function revoke(path: string, node: string, options: RevokeOptions): Change {
-  refuseUnknown(options, { after: true });
+  refuseMistyped(options, { after: true });
   return { method: "DELETE", path: withQuery(grantPath(path, node), { after: options.after }) };
 }
 
 export function leave(path: string, options: LeaveOptions): Change {
-  refuseUnknown(options, { deleteHistory: true });
+  refuseMistyped(options, { deleteHistory: true });
   return { method: "DELETE", path: withQuery(path, { delete_history: options.deleteHistory }) };
 }
 

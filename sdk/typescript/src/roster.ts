@@ -3,7 +3,7 @@
 import type { Roster } from "./api.js";
 import { OsierError } from "./error.js";
 import { type Disconnected, reconnecting } from "./follow.js";
-import { refuseUnknown } from "./known.js";
+import { refuseMistyped } from "./known.js";
 import { wellFormed, withoutLineEnd } from "./text.js";
 import type { Transport } from "./transport.js";
 import type { Change } from "./write.js";
@@ -55,7 +55,7 @@ export function post(path: string, fields: Fields): Change {
 }
 
 export function recovery(options: RecoveryOptions): Fields {
-  refuseUnknown(options, { recoveryLink: true });
+  refuseMistyped(options, { recoveryLink: true });
   return { recovery_link: options.recoveryLink };
 }
 

@@ -7,7 +7,7 @@ import {
   type StreamOptions,
 } from "./follow.js";
 import { Handle } from "./handle.js";
-import { refuseUnknown } from "./known.js";
+import { refuseMistyped } from "./known.js";
 import {
   type GrantOptions,
   grant,
@@ -121,7 +121,7 @@ export class SpaceHandle extends Handle {
 
   /** As the owner or an admin, creates a topic and lists it. Its readers then join it. */
   async createTopic(name: string, options: CreateSpaceTopicOptions = {}): Promise<TopicHandle> {
-    refuseUnknown(options, { writing: true, readers: true });
+    refuseMistyped(options, { writing: true, readers: true });
     const { writing, readers } = options;
     const topic = await this.#post<Topic>("topics", { name, writing, readers });
     // The topic exists, so the call must not fail if the node is lost now. The list then lags.
@@ -131,7 +131,7 @@ export class SpaceHandle extends Handle {
 
   /** As the owner or an admin, takes a topic off the list. By default, nodes keep what they have. */
   async removeTopic(topic: string, options: RemoveTopicOptions = {}): Promise<void> {
-    refuseUnknown(options, { deleteHistory: true });
+    refuseMistyped(options, { deleteHistory: true });
     const query = options.deleteHistory ? "?delete_history=true" : "";
     const path = `${this.#path}/topics/${escapeValue(topic)}${query}`;
     await this.#writes.change(this.id, { method: "DELETE", path });
@@ -228,7 +228,7 @@ export class SpaceHandle extends Handle {
 
   /** As an admin, makes a secret link with which people join as new members. */
   async invite(options: InviteOptions = {}): Promise<string> {
-    refuseUnknown(options, { uses: true, expiresIn: true });
+    refuseMistyped(options, { uses: true, expiresIn: true });
     return this.#link({ kind: "invite", uses: options.uses, expires_in: options.expiresIn });
   }
 
@@ -284,7 +284,7 @@ export class SpaceHandle extends Handle {
 
   /** As an admin, removes a member with all its devices, and closes all invites. */
   async remove(member: string, options: RemoveOptions = {}): Promise<Roster> {
-    refuseUnknown(options, { keepInvites: true, retract: true });
+    refuseMistyped(options, { keepInvites: true, retract: true });
     // Left out unless it is set, because a node of an earlier release refuses a field that it lacks.
     const fields = { keep_invites: options.keepInvites, retract: options.retract || undefined };
     return this.#change({ action: "remove_member", member, ...fields });
@@ -352,7 +352,7 @@ export class SpaceHandle extends Handle {
 
   /** As an admin, decides about one of the roster's `set_aside`. Fails if its number has changed. */
   async settle({ topic, device, entries }: SetAside, options: SettleOptions): Promise<Roster> {
-    refuseUnknown(options, { take: true });
+    refuseMistyped(options, { take: true });
     const action = options.take ? "take_set_aside" : "dismiss_set_aside";
     return this.#change({ action, topic, node: device, entries });
   }

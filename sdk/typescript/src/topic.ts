@@ -29,7 +29,7 @@ import {
   type StreamOptions,
 } from "./follow.js";
 import { Handle } from "./handle.js";
-import { type Known, refuseUnknown } from "./known.js";
+import { type Known, refuseMistyped } from "./known.js";
 import {
   type GrantOptions,
   grant,
@@ -135,7 +135,7 @@ export class TopicHandle extends Handle {
 
   /** Appends a message after those of earlier calls, and resolves once it is on this node's disk. */
   async publish(content: Content, options: PublishOptions = {}): Promise<{ hash: string }> {
-    refuseUnknown(options, PUBLISH_OPTIONS);
+    refuseMistyped(options, PUBLISH_OPTIONS);
     const [hash] = await publish(this.#writes, this.id, [content], options);
     return { hash: hash as string };
   }

@@ -1,6 +1,6 @@
 import { Client, type JoinSpaceOptions } from "../client.js";
 import { OsierError } from "../error.js";
-import { refuseUnknown } from "../known.js";
+import { refuseMistyped } from "../known.js";
 import type { OpenOptions } from "../options.js";
 import type { SpaceHandle } from "../space.js";
 import { checkLocation, type Files } from "./assets.js";
@@ -30,7 +30,7 @@ export class Osier extends Client {
   }
 
   static async open(options: OpenOptions = {}): Promise<Osier> {
-    refuseUnknown(options, {
+    refuseMistyped(options, {
       name: true,
       relays: true,
       cacheBytes: true,

@@ -4,7 +4,7 @@ import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 import { Client } from "../client.js";
 import { invalidInput, OsierError } from "../error.js";
-import { refuseUnknown } from "../known.js";
+import { refuseMistyped } from "../known.js";
 import type { OpenOptions, StartOptions } from "../options.js";
 import { HttpTransport } from "./http.js";
 import { NodeProcess } from "./process.js";
@@ -26,7 +26,7 @@ export class Osier extends Client {
 
   /** In Node.js, starts a node for this program alone. It stops with `close`, or with the program. */
   static async start(options: StartOptions): Promise<Osier> {
-    refuseUnknown(options, {
+    refuseMistyped(options, {
       dataDir: true,
       listenP2p: true,
       settings: true,
@@ -54,8 +54,8 @@ export class Osier extends Client {
 
   /** Connects to a node that is already running. `close` leaves that node running. */
   static async connect(options: { dataDir?: string } = {}): Promise<Osier> {
-    // A mistyped `dataDir` would select the default node. Beside it, the options of `start` do no harm.
-    if (options.dataDir === undefined) refuseUnknown(options, { dataDir: true });
+    // A mistyped `dataDir` would select the default node.
+    refuseMistyped(options, { dataDir: true });
     const osier = new Osier(options.dataDir);
     osier.#id = (await osier.#transport.request<{ node: string }>("GET", "/v1/node")).node;
     return osier;
