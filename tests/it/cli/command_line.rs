@@ -127,3 +127,33 @@ fn a_backup_is_restored_and_the_previous_store_is_kept() {
         assert!(error.contains("another osier is using it"), "{error}");
     }
 }
+
+#[cfg(unix)]
+#[test]
+fn run_prints_no_secret_to_the_journal() {
+    use std::os::unix::fs::MetadataExt;
+
+    let printed = |is_journal: bool| {
+        let folder = Folder::new();
+        let log = tempfile::NamedTempFile::new().unwrap();
+        let stream = log.as_file().metadata().unwrap();
+        let inode = stream.ino() + u64::from(!is_journal);
+        let mut node = crate::support::osier(&folder.path())
+            .args(["run", "--until-stdin-closes", "--listen-relay", "off"])
+            .args(["--listen-p2p", "127.0.0.1:0", "--listen-api", "127.0.0.1:0"])
+            .env("JOURNAL_STREAM", format!("{}:{inode}", stream.dev()))
+            .stdin(std::process::Stdio::piped())
+            .stdout(log.reopen().unwrap())
+            .spawn()
+            .unwrap();
+        let read = || std::fs::read_to_string(log.path()).unwrap();
+        crate::support::wait_until("it has printed", || read().contains("lobby"));
+        drop(node.stdin.take());
+        node.wait().unwrap();
+        read()
+    };
+    for secret in ["osier1", "/#"] {
+        assert!(printed(false).contains(secret));
+        assert!(!printed(true).contains(secret));
+    }
+}

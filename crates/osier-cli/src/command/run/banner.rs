@@ -39,8 +39,26 @@ pub(super) fn print(out: Output, daemon: &Daemon, run: RunFile) -> Result {
         iroh_relay: daemon.iroh_relay_url().map(str::to_owned),
         data_dir: osier.home().dir().display().to_string(),
         topics,
+        shows_secrets: !is_stdout_the_journal(),
     };
     out.print(&banner, &banner)
+}
+
+/// More people can read systemd's journal than the data directory. A program that a service starts inherits the
+/// variable, which therefore names the stream.
+#[cfg(unix)]
+fn is_stdout_the_journal() -> bool {
+    use std::os::{fd::AsFd, unix::fs::MetadataExt};
+
+    let stdout = std::io::stdout().as_fd().try_clone_to_owned();
+    let stream = stdout.and_then(|stdout| std::fs::File::from(stdout).metadata());
+    let name = stream.map(|stream| format!("{}:{}", stream.dev(), stream.ino()));
+    name.is_ok_and(|name| std::env::var("JOURNAL_STREAM") == Ok(name))
+}
+
+#[cfg(not(unix))]
+const fn is_stdout_the_journal() -> bool {
+    false
 }
 
 #[derive(Serialize)]
@@ -55,6 +73,8 @@ struct Banner {
     iroh_relay: Option<String>,
     data_dir: String,
     topics: Vec<Topic>,
+    #[serde(skip)]
+    shows_secrets: bool,
 }
 
 #[derive(Serialize)]
@@ -73,10 +93,12 @@ impl fmt::Display for Banner {
         writeln!(f, "node    {}", self.node)?;
         writeln!(f, "peers   {}", self.addresses.join(" "))?;
         writeln!(f, "API     {api} (token in {data}/api.token)")?;
-        writeln!(
-            f,
-            "page    {page} (opens once; `osier dashboard` prints another)"
-        )?;
+        if self.shows_secrets {
+            writeln!(
+                f,
+                "page    {page} (opens once; `osier dashboard` prints another)"
+            )?;
+        }
         writeln!(f, "relay   {}", or_dash(self.relay.as_ref()))?;
         if let Some(url) = &self.iroh_relay {
             writeln!(f, "iroh    {url}")?;
@@ -89,7 +111,10 @@ impl fmt::Display for Banner {
             ticket,
         } in &self.topics
         {
-            write!(f, "\n{kind}   {} ({id})\nticket  {ticket}", one_line(name))?;
+            write!(f, "\n{kind}   {} ({id})", one_line(name))?;
+            if self.shows_secrets {
+                write!(f, "\nticket  {ticket}")?;
+            }
         }
         Ok(())
     }
@@ -117,6 +142,7 @@ mod tests {
                 name: "lobby".into(),
                 ticket: "osier1x".into(),
             }],
+            shows_secrets: true,
         };
         insta::assert_snapshot!(banner, @r"
         node    aa
