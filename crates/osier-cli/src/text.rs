@@ -4,7 +4,7 @@ use std::fmt::Display;
 
 use osier::{
     Kind,
-    internal::core::{Label, Retraction, Seq, Thread, Timestamp, ValueContent},
+    internal::core::{Label, Retraction, Seq, SubjectId, Thread, Timestamp, ValueContent},
 };
 use osier_api::{Entry, Event, Hex, Item, Message};
 
@@ -69,6 +69,13 @@ pub(crate) fn is_value(entry: &Entry) -> bool {
         && label
             .bytes()
             .is_none_or(|bytes| Label::parse(&bytes).is_ok())
+}
+
+/// The value by which an import tells other nodes that it is under way. No user has written it.
+pub(crate) fn is_import_record(entry: &Entry) -> bool {
+    let bytes = entry.items.first().and_then(Item::bytes);
+    let label = bytes.and_then(|bytes| Label::parse(&bytes).ok());
+    label.is_some_and(|label| label.subject == SubjectId::of_name(osier_relay::IMPORT_SUBJECT))
 }
 
 /// A label has only the hash of a name, so the subject is shown only if it is a message.

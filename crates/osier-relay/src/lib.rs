@@ -50,8 +50,8 @@ pub use mirror::{
     Answer, Counted, Direction, Extent, Mirror, MirrorError, TransferOptions, TransferReport, count,
 };
 pub use osier_nostr::{
-    Audience, EventKey, EventKind, Filter, PublicKey, Quotas, Reason, Settings as NostrSettings,
-    limit as nostr_limit, moderation,
+    Audience, EventKey, EventKind, Filter, IMPORT_SUBJECT, PublicKey, Quotas, Reason,
+    Settings as NostrSettings, limit as nostr_limit, moderation,
     nip::{
         nip11::Identity,
         nip17::Gate,

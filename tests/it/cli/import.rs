@@ -143,6 +143,16 @@ fn case_n2_18_events_are_served_whatever_the_first_line() {
 }
 
 #[test]
+fn an_export_does_not_count_the_record_of_an_import_as_left_out() {
+    let node = Node::start();
+    node.ok(&["value", "set", "lobby", "osier nostr import", "0", "{}"]);
+    assert_eq!(run(&node.data(), &["export", "lobby"]).stderr, b"");
+    node.ok(&["value", "set", "lobby", "profile", "name", "first"]);
+    let said = run(&node.data(), &["export", "lobby"]).stderr;
+    assert!(String::from_utf8_lossy(&said).contains("reactions: 1;"));
+}
+
+#[test]
 fn case_n2_19_a_line_that_is_too_long_is_named_and_skipped() {
     let notes = notes(1);
     let long = notes[0].json().replace("plain", &"x".repeat(1_500_000));

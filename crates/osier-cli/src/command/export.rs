@@ -23,7 +23,7 @@ pub(crate) fn run(context: &Context, topic: &str) -> Result {
             if out.json {
                 out.json_line(&entry)?;
             } else if text::is_value(&entry) {
-                values += 1;
+                values += u64::from(!text::is_import_record(&entry));
             } else if !text::is_control(&entry)
                 && !text::is_moderation(&entry)
                 && !text::is_retraction(&entry)
