@@ -47,6 +47,8 @@ use crate::{
 pub(crate) struct Context {
     pub(crate) out: Output,
     pub(crate) config: Config,
+    /// Whether a command without options reaches the same data directory.
+    pub(crate) is_default_node: bool,
 }
 
 impl Context {
@@ -90,9 +92,21 @@ impl Context {
 
     /// A command for hints, which reaches this node even if the machine has others.
     fn command(&self, words: &str) -> String {
+        format!("`osier {words} {}`", self.data_dir_option())
+    }
+
+    /// A node words its advice without knowing how it was reached. As printed, that could change another node.
+    fn with_note_on_commands(&self, text: &str) -> String {
+        if self.is_default_node || !text.contains("`osier ") {
+            return text.to_owned();
+        }
+        let option = self.data_dir_option();
+        format!("{text}\n\nTo run such a command on this node, add `{option}`.")
+    }
+
+    fn data_dir_option(&self) -> String {
         let dir = self.config.data_dir.to_string_lossy();
-        let quoted = shlex::try_quote(&dir).unwrap_or_default();
-        format!("`osier {words} --data-dir {quoted}`")
+        format!("--data-dir {}", shlex::try_quote(&dir).unwrap_or_default())
     }
 }
 

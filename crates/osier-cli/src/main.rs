@@ -92,7 +92,11 @@ fn run(out: Output, cli: Cli) -> Result {
     log_to_stderr(out, &command, &config.log, cli.global.verbose);
     // File times lag behind the clock, by up to two seconds on some file systems.
     let started = SystemTime::now() - Duration::from_secs(2);
-    let context = Context { out, config };
+    let context = Context {
+        out,
+        config,
+        is_default_node: layers.is_default("data_dir"),
+    };
     let ended = dispatch(&context, layers, command);
     osier_fs::hand_to_owner(&context.config.data_dir, started);
     ended

@@ -95,6 +95,8 @@ fn a_restore_names_one_declaration_for_all_topics() {
         1,
         "{overview}"
     );
+    let option = format!("add `--data-dir {}`", owner.data().display());
+    assert!(overview.contains(&option), "{overview}");
     owner.ok(&command);
     for topic in SPACE.into_iter().chain(["lobby"]) {
         owner.until_status(topic, is_complete);

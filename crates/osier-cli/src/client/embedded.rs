@@ -18,7 +18,7 @@ pub(crate) struct EmbeddedNode {
 }
 
 impl EmbeddedNode {
-    pub(crate) fn open(Context { out, config }: &Context) -> Result<Self> {
+    pub(crate) fn open(Context { out, config, .. }: &Context) -> Result<Self> {
         let runtime = command::runtime()?;
         let node = runtime.block_on(OfflineNode::open(config, out))?;
         Ok(Self { runtime, node })

@@ -30,7 +30,7 @@ pub(super) fn run(context: &Context, name: Option<&str>, yes: bool) -> Result {
         out.note(consequence(&topic));
         confirm(out, "the topic's name", &topic.name)?;
     }
-    status::show_topic(out, &declare(&node, &topic)?)
+    status::show_topic(context, &declare(&node, &topic)?)
 }
 
 fn declare(node: &Client, topic: &Topic) -> Result<Topic> {

@@ -20,7 +20,7 @@ pub(crate) fn run(context: &Context, topic: Option<&str>) -> Result {
     let out = context.out;
     if let Some(topic) = topic {
         let topic = node.topic(topic)?;
-        show_topic(out, &topic)?;
+        show_topic(context, &topic)?;
         for found in node.info()?.problems {
             if found.part == "relay" && found.topic.is_none_or(|id| id == topic.id) && !out.json {
                 out.note(one_line(&found.text));
@@ -74,7 +74,10 @@ pub(crate) fn run(context: &Context, topic: Option<&str>) -> Result {
         "data_dir": info.data_dir,
         "topics": topics,
     });
-    out.print(&json, paragraphs.join("\n\n"))
+    out.print(
+        &json,
+        context.with_note_on_commands(&paragraphs.join("\n\n")),
+    )
 }
 
 /// One status for all topics that only a declaration can complete, if there are several.
@@ -168,7 +171,8 @@ fn writing(topic: &Topic) -> String {
     }
 }
 
-pub(super) fn show_topic(out: Output, topic: &Topic) -> Result {
+pub(super) fn show_topic(context: &Context, topic: &Topic) -> Result {
+    let out = context.out;
     let own = if topic.owned { " (this node)" } else { "" };
     let owner = match topic.closed {
         Some(_) => "none: it belongs to a closed space".to_owned(),
@@ -213,7 +217,7 @@ pub(super) fn show_topic(out: Output, topic: &Topic) -> Result {
         .map(|(label, value)| format!("{label:<8} {value}\n"))
         .collect();
     let text = lines.concat() + "\n" + &provider_table(out, topic);
-    out.print(topic, text.trim_end())
+    out.print(topic, context.with_note_on_commands(text.trim_end()))
 }
 
 /// A store that has dropped nothing may still lack entries, so its coverage alone says too much.

@@ -52,7 +52,7 @@ pub(crate) fn run(context: &Context, command: TopicCommand) -> Result {
         }
         TopicCommand::Rule { topic, rule } => {
             let path = format!("{}/rule", topic_path(&topic));
-            status::show_topic(out, &context.connect()?.post(&path, &SetRule { rule })?)
+            status::show_topic(context, &context.connect()?.post(&path, &SetRule { rule })?)
         }
         TopicCommand::DeclareComplete { topic, yes, .. } => {
             declare_complete::run(context, topic.as_deref(), yes)
@@ -61,7 +61,7 @@ pub(crate) fn run(context: &Context, command: TopicCommand) -> Result {
             let path = format!("{}/dismiss-loss", topic_path(&topic));
             let topic = context.connect()?.post(&path, &())?;
             out.note("this archive no longer tells members of a loss; what turns up later is still taken");
-            status::show_topic(out, &topic)
+            status::show_topic(context, &topic)
         }
         TopicCommand::Undelivered { topic, discard } => {
             pending::undelivered(context, &topic, discard)

@@ -210,7 +210,7 @@ impl Layers {
         setting.expect("every field of `Config` is in the reference")
     }
 
-    pub(super) fn is_default(&self, key: &str) -> bool {
+    pub fn is_default(&self, key: &str) -> bool {
         self.get(key).origin == Origin::Default
     }
 
