@@ -8,7 +8,7 @@ use osier::{
     TicketInvalid, internal::Advice,
 };
 
-const REPAIR_BUCKET: &str = "see \"Repair\" in docs/guide/bucket.md";
+const REPAIR_BUCKET: &str = "see \"A bucket needs repair\" in docs/troubleshooting.md";
 
 /// For reports of failures in the background.
 pub const FOR_BUCKETS: Advice = Advice {
@@ -49,8 +49,8 @@ pub fn for_error(error: &Error) -> String {
         }
         Error::OtherKey { .. } => "restore into an empty data directory",
         Error::Read(_) => {
-            "`osier check` reports what is damaged; for a damaged bucket, see \"Repair\" in \
-             docs/guide/bucket.md"
+            "`osier check` reports what is damaged; for a damaged bucket, see \
+             \"A bucket needs repair\" in docs/troubleshooting.md"
         }
         Error::UnknownTopic(_) => "`osier topic ls` lists the topics",
         Error::Offline => "start the node with `osier run`",
@@ -90,7 +90,7 @@ pub fn for_error(error: &Error) -> String {
 fn for_bucket(error: &BucketError) -> &'static str {
     match error {
         BucketError::Missing(_) | BucketError::Corrupt(..) => {
-            "check the URL, or see \"Repair\" in docs/guide/bucket.md"
+            "check the URL, or see \"A bucket needs repair\" in docs/troubleshooting.md"
         }
         BucketError::Vanished(_) => {
             "mount its drive again, and uploads continue; if it is gone for good, \
@@ -108,7 +108,7 @@ fn for_bucket(error: &BucketError) -> &'static str {
 
 fn for_store(error: &StoreError) -> &'static str {
     match error.fault() {
-        StoreFault::Damaged(_) => "see docs/operating.md if there is no backup",
+        StoreFault::Damaged(_) => "see docs/troubleshooting.md if there is no backup",
         StoreFault::Panicked => "run `osier check`",
         StoreFault::Bucket(OffloadFault::Lost(_)) => REPAIR_BUCKET,
         _ => "",

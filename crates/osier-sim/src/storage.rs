@@ -181,7 +181,7 @@ impl Run {
         path.clone()
     }
 
-    /// Checks the second property, with the steps of "Repair" in `docs/guide/bucket.md`.
+    /// Checks the second property, with the steps of "A bucket needs repair" in `docs/troubleshooting.md`.
     async fn repair_and_restore(&mut self) -> Result<(), String> {
         self.suffer(Mishap::Weather { percent: 0 });
         self.suffer(Mishap::Clock { offset_ms: 0 });

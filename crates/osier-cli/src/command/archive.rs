@@ -132,7 +132,8 @@ fn require_intact(report: &ArchiveReport) -> Result {
     if report.faults.is_empty() {
         return Ok(());
     }
-    Err(Failure::other("the bucket is damaged").hint("See \"Repair\" in docs/guide/bucket.md"))
+    Err(Failure::other("the bucket is damaged")
+        .hint("See \"A bucket needs repair\" in docs/troubleshooting.md"))
 }
 
 fn describe(name: &str, report: &ArchiveReport, transferred: &str) -> String {

@@ -29,7 +29,7 @@ pub(crate) fn check(context: &Context) -> Result {
     let faults = report.faults.join("\nfault: ");
     out.print(&report, format!("{checked}\nfault: {faults}"))?;
     let what = format!("the store has {} faults", report.faults.len());
-    Err(Failure::new(Exit::Store, what).hint("Restore a backup, or see docs/operating.md"))
+    Err(Failure::new(Exit::Store, what).hint("Restore a backup, or see docs/troubleshooting.md"))
 }
 
 pub(crate) fn backup(context: &Context, file: &Path) -> Result {

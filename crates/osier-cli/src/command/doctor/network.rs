@@ -74,7 +74,7 @@ fn store(context: &Context) -> CheckResult {
     match context.connect() {
         Ok(_) => check.ok("opens"),
         Err(failure) => {
-            let hint = "docs/operating.md explains each message";
+            let hint = "docs/troubleshooting.md explains each message";
             check.report(CheckStatus::Bad, failure.to_string(), hint)
         }
     }

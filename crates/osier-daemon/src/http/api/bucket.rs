@@ -66,5 +66,5 @@ pub(crate) async fn name_bucket(
 fn parse(url: Option<&str>) -> ApiResult<Option<BucketUrl>> {
     url.map(str::parse)
         .transpose()
-        .map_err(invalid("see docs/guide/bucket.md"))
+        .map_err(invalid("see docs/reference/buckets.md"))
 }
