@@ -16,7 +16,7 @@ pub(crate) struct Drained {
     pub(crate) completeness: Completeness,
     /// The marker's, a later one that a light node has followed the provider to, or that of [`align_pruned`].
     pub(crate) state: StateHash,
-    /// The local state, if it did not change during the session, and a comparison of ranges found no difference.
+    /// The local state, if it did not change during the session, and a comparison found no difference.
     level_with: Option<StateHash>,
 }
 
@@ -36,7 +36,8 @@ impl Drained {
     /// `before` is the local state when the session began.
     pub(crate) fn note_comparison(&mut self, before: StateHash) {
         let evidence = &self.evidence;
-        let is_level = evidence.mode() == Mode::Ranges
+        // Two nodes that have pruned can hold the same entries, and take different ones for tips.
+        let is_level = matches!(evidence.mode(), Mode::Ranges | Mode::Heads)
             && evidence.surplus() == 0
             && evidence.received() == 0
             && evidence.own_state() == before;
