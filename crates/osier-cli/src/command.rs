@@ -33,7 +33,7 @@ pub(crate) mod watch;
 use std::time::Duration;
 
 use osier::Home;
-use osier_daemon::config::Config;
+use osier_daemon::{StoreWait, config::Config};
 use tokio::runtime::{Builder, Runtime};
 
 use crate::{
@@ -67,9 +67,14 @@ impl Context {
 
     /// Like `connect`, but initialises an empty data directory.
     fn connect_or_create(&self) -> Result<Client> {
-        match RemoteNode::find(&self.home())? {
-            Some(node) => Ok(Client::Remote(node)),
-            None => EmbeddedNode::open(self).map(Client::Embedded),
+        let wait = StoreWait::begin();
+        loop {
+            if let Some(node) = RemoteNode::find(&self.home())? {
+                return Ok(Client::Remote(node));
+            }
+            if let Some(node) = EmbeddedNode::open(self, wait)? {
+                return Ok(Client::Embedded(node));
+            }
         }
     }
 
@@ -101,7 +106,7 @@ impl Context {
             return text.to_owned();
         }
         let option = self.data_dir_option();
-        format!("{text}\n\nTo run such a command on this node, add `{option}`.")
+        format!("{text}\n\nCommands that are meant for this node need `{option}`.")
     }
 
     fn data_dir_option(&self) -> String {

@@ -7,7 +7,7 @@ use osier_relay::{Bridge, Server};
 use tokio::task::JoinSet;
 
 use crate::{
-    ApiServerError, DaemonError, Reporter, Running, advice,
+    ApiServerError, DaemonError, Reporter, Running, StoreWait, advice,
     config::{Config, Layers, Mdns},
     error::Result,
     http::server::{ApiServer, Settings},
@@ -208,7 +208,17 @@ async fn open(
     if let Some(iroh) = iroh {
         builder = builder.own_relay(iroh.url.clone(), iroh.relay.local_url());
     }
-    builder.projection(bridge.projection()).open().await
+    let builder = builder.projection(bridge.projection());
+    let wait = StoreWait::begin();
+    loop {
+        match builder.clone().open().await {
+            Err(error) => match wait.pause_after(&error) {
+                Some(pause) => tokio::time::sleep(pause).await,
+                None => return Err(error),
+            },
+            opened => return opened,
+        }
+    }
 }
 
 async fn close(osier: &Osier) {

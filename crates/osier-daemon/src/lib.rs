@@ -23,6 +23,7 @@ pub mod nostr;
 mod offline;
 mod reporter;
 mod running;
+mod store_wait;
 
 pub use osier_http::advice;
 
@@ -33,4 +34,5 @@ pub use self::{
     offline::{OfflineNode, restore},
     reporter::Reporter,
     running::{NotReloaded, Running},
+    store_wait::StoreWait,
 };

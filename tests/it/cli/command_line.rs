@@ -157,3 +157,26 @@ fn run_prints_no_secret_to_the_journal() {
         assert!(!printed(true).contains(secret));
     }
 }
+
+#[test]
+fn a_node_and_a_command_wait_for_a_store_that_is_briefly_in_use() {
+    let folder = Folder::new();
+    let data = folder.path();
+    ok(&data, &["topic", "new", "diary"]);
+    let hold_briefly = || {
+        let store = std::fs::File::open(data.join("store.redb")).unwrap();
+        store.lock().unwrap();
+        std::thread::spawn(move || {
+            std::thread::sleep(std::time::Duration::from_millis(700));
+            drop(store);
+        })
+    };
+    let holder = hold_briefly();
+    assert!(ok(&data, &["status"]).contains("diary"));
+    holder.join().unwrap();
+
+    let holder = hold_briefly();
+    let node = Node::start_in(folder);
+    assert_eq!(node.status("diary")["name"], "diary");
+    holder.join().unwrap();
+}

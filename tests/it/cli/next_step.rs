@@ -95,7 +95,7 @@ fn a_restore_names_one_declaration_for_all_topics() {
         1,
         "{overview}"
     );
-    let option = format!("add `--data-dir {}`", owner.data().display());
+    let option = format!("need `--data-dir {}`", owner.data().display());
     assert!(overview.contains(&option), "{overview}");
     owner.ok(&command);
     for topic in SPACE.into_iter().chain(["lobby"]) {

@@ -2,7 +2,7 @@
 
 use std::io::Cursor;
 
-use osier_daemon::OfflineNode;
+use osier_daemon::{DaemonError, OfflineNode, StoreWait};
 use tokio::runtime::Runtime;
 use ureq::http::Request;
 
@@ -18,10 +18,17 @@ pub(crate) struct EmbeddedNode {
 }
 
 impl EmbeddedNode {
-    pub(crate) fn open(Context { out, config, .. }: &Context) -> Result<Self> {
+    /// Returns `None` after a pause if the store is in use, and `wait` has time left. A node may be running by then.
+    pub(crate) fn open(context: &Context, wait: StoreWait) -> Result<Option<Self>> {
         let runtime = command::runtime()?;
-        let node = runtime.block_on(OfflineNode::open(config, out))?;
-        Ok(Self { runtime, node })
+        match runtime.block_on(OfflineNode::open(&context.config, &context.out)) {
+            Ok(node) => Ok(Some(Self { runtime, node })),
+            Err(DaemonError::Node(error)) => {
+                std::thread::sleep(wait.pause_after(&error).ok_or(error)?);
+                Ok(None)
+            }
+            Err(error) => Err(error.into()),
+        }
     }
 
     pub(super) fn send(&self, request: Request<&[u8]>) -> Response {
