@@ -44,7 +44,7 @@ use history::History;
 use osier_core::{EntryHash, NodeId, OrderKey, SessionId, TopicId};
 use osier_session::{Lsn, View};
 use osier_status::SyncEvent;
-use osier_sync::CommandId;
+use osier_sync::{CommandId, SessionKey};
 use property::Truth;
 use resync::ResyncCheck;
 
@@ -129,6 +129,8 @@ pub(crate) struct Checks {
     caches: BTreeSet<(NodeIndex, TopicId)>,
     snapshots: BTreeMap<SessionId, LogPrefix>,
     published: BTreeMap<(NodeIndex, CommandId), TopicId>,
+    /// The sessions whose providers have sent nothing yet.
+    unanswered: BTreeMap<(NodeIndex, SessionKey), TopicId>,
     /// The declarations that are not answered yet.
     pub(crate) declaring: BTreeSet<(NodeIndex, CommandId)>,
     acknowledged: BTreeMap<(NodeIndex, TopicId), BTreeSet<EntryHash>>,

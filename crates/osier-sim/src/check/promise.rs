@@ -3,6 +3,7 @@
 use osier_core::{Coverage, EntryHash, OrderKey, SessionId, TopicId};
 use osier_session::Lsn;
 use osier_status::{BehindCause, ProviderOutcome, SyncEvent, Synced};
+use osier_sync::SessionKey;
 
 use super::{Checks, EventCheck, LogPrefix};
 use crate::{
@@ -30,6 +31,7 @@ impl Checks {
         self.rosters.stopped(node);
         self.watches.retain(|(of, _), _| *of != node);
         self.published.retain(|(of, _), _| *of != node);
+        self.unanswered.retain(|(of, _), _| *of != node);
     }
 
     /// A suspended node owes no events.
@@ -48,6 +50,24 @@ impl Checks {
     pub(crate) fn asked(&mut self, now: Time, node: NodeIndex, topic: TopicId) {
         if let Some(watch) = self.watches.get_mut(&(node, topic)) {
             watch.asked(now, self.slack);
+        }
+    }
+
+    pub(crate) fn session_opened(
+        &mut self,
+        now: Time,
+        node: NodeIndex,
+        topic: TopicId,
+        key: SessionKey,
+    ) {
+        self.unanswered.insert((node, key), topic);
+        self.asked(now, node, topic);
+    }
+
+    /// A provider's first answer is progress (`POL-215`), although no event reports the session before the second.
+    pub(crate) fn session_progressed(&mut self, now: Time, node: NodeIndex, key: SessionKey) {
+        if let Some(topic) = self.unanswered.remove(&(node, key)) {
+            self.asked(now, node, topic);
         }
     }
 

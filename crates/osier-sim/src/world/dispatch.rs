@@ -35,6 +35,13 @@ impl World {
             return;
         }
         self.note_heard(index, &input);
+        if let Input::Session {
+            key,
+            event: SessionEvent::Progress { .. },
+        } = &input
+        {
+            self.checks.session_progressed(self.now, index, *key);
+        }
         let Some(input) = self.flawed_input(index, input) else {
             return;
         };
@@ -202,7 +209,7 @@ impl World {
                     self.checks.asked(self.now, index, order.keys.topic());
                 }
             }
-            _ => self.checks.asked(self.now, index, open.topic),
+            _ => self.checks.session_opened(self.now, index, topic, key),
         }
         let handshake = match self.index_of(provider) {
             Some(peer) if self.network.connections.contains_key(&pair(index, peer)) => 0,
