@@ -334,7 +334,7 @@ test("the chat on a phone", LIMIT, async (t) => {
     const link = `${site.origin}/#${await club.invite({ uses: 1 })}`;
     await page.goto(link);
     await page.getByText("Join “club”?").waitFor();
-    assert.equal(await page.textContent("#effect"), "This invite makes you a new member.");
+    assert.equal(await page.textContent("#effect"), "This invite makes you a member.");
     await assertAccessible(page);
     await page.getByRole("link", { name: "Not now" }).click();
     await page.getByLabel("Paste your invite").waitFor();
@@ -460,6 +460,23 @@ function takesTapAtOnce(button) {
   });
 }
 
+/** Hides a button's dialog, and looks at whether a finger would hit the page in that moment. */
+function takesTapAfterClosing(button) {
+  return button.evaluate((element) => {
+    const dialog = element.closest("dialog");
+    const { x, y } = element.getBoundingClientRect();
+    const { onclose } = dialog;
+    dialog.onclose = null;
+    dialog.close();
+    const hit = document.elementFromPoint(x, y);
+    dialog.addEventListener("close", () => setTimeout(() => Object.assign(dialog, { onclose })), {
+      once: true,
+    });
+    dialog.showModal();
+    return hit !== document.body;
+  });
+}
+
 test("the chat under a finger", LIMIT, async (t) => {
   const { node } = await Archive.of(t, 0);
   const club = await node.createSpace("club", { closed: true });
@@ -493,6 +510,8 @@ test("the chat under a finger", LIMIT, async (t) => {
   });
 
   await t.test("a tap only selects a message, and a retraction asks first", async () => {
+    // The page takes no taps in its first moment.
+    await last(page).locator(".text").click({ trial: true });
     const { x, y, width, height } = await last(page).locator(".retract").boundingBox();
     await page.touchscreen.tap(x + width / 2, y + height / 2);
     await page.locator(".selected").waitFor();
@@ -510,6 +529,7 @@ test("the chat under a finger", LIMIT, async (t) => {
     assert.equal(await page.textContent("#removal blockquote"), "spam");
     const remove = page.getByRole("button", { name: "Remove the member" });
     assert(!(await takesTapAtOnce(remove)), "a double tap would confirm");
+    assert(!(await takesTapAfterClosing(remove)), "a double tap would reach the page");
     await remove.tap();
     await untilMembers(page, ["owner, 2 devices"]);
     await page.locator("#progress", { hasText: "has been removed" }).waitFor();

@@ -76,7 +76,7 @@ impl LinkPreview {
         };
         let text = match kind {
             _ if joined => "This device is in that space already, so the link would not be used.",
-            Some(SpaceLinkKind::Invite) => "This invite makes you a new member.",
+            Some(SpaceLinkKind::Invite) => "This invite makes you a member.",
             Some(SpaceLinkKind::Device) => {
                 "This device link signs this device in as the member who made it. Use it only if you have made it yourself."
             }

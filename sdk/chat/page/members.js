@@ -16,6 +16,8 @@ const REMOVED =
   "This browser has been removed from the space. If you have only signed it out, use a device link " +
   "or your recovery link. Otherwise ask for a new invite.";
 
+const DELETED_TOO = "Their messages are deleted.";
+
 /** @type {{ space: SpaceHandle, members: RosterMember[] } | undefined} */
 let shown;
 
@@ -81,9 +83,10 @@ export function askToRemove(member, message) {
   removal.returnValue = "";
   removal.onclose = () => {
     if (removal.returnValue !== "remove") return;
+    const done = isMember && retract.checked ? `${words.done} ${DELETED_TOO}` : words.done;
     showProgress(`${words.doing}…`);
     space.remove(member, { retract: retract.checked }).then(
-      () => showProgress(words.done),
+      () => showProgress(done),
       (error) => showFailure(`${words.doing} has failed`, error),
     );
   };

@@ -129,7 +129,7 @@ async fn connect_from(
         Ok(Ok(Ok(connection))) => Ok(connection),
         Ok(Ok(Err(cause))) => Err(format!("cannot connect: {cause}")),
         Ok(Err(_)) => Err("cannot connect: iroh failed unexpectedly".to_owned()),
-        Err(_) => Err(format!("no answer to a dial for {DIAL_TIMEOUT:?}")),
+        Err(_) => Err(format!("no answer for {DIAL_TIMEOUT:?}")),
     }
 }
 
