@@ -174,10 +174,10 @@ impl EventDb {
         let postdated = self.take_postdated(&mut batch, entries);
         let visible = writer.insert_batch(batch, &postdated)?;
         // Before the commit, so that no snapshot is newer than the rules for reading it (`GRP-4`).
-        if let Some(groups) = self.settings.gate.groups() {
-            for logged in &visible {
-                groups.observe(&logged.event);
-            }
+        for logged in &visible {
+            self.settings.gate.observe(&logged.event);
+        }
+        if self.settings.gate.groups().is_some() {
             self.note_arrivals(&visible, entries);
         }
         // Deferred commits have taken their numbers already.

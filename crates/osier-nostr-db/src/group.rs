@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use osier_core::TopicId;
 use osier_nostr::{
     Event, EventId, Filter, Page, Seconds, Tag,
-    groups::{self, Facts, Groups, kind},
+    groups::{self, Facts, kind},
     nip::{nip09, nip17::Viewer},
 };
 use osier_store::{TopicNo, View};
@@ -22,7 +22,6 @@ use crate::{
         key::{self, Facet},
         row::damaged,
     },
-    limit,
     query::{
         cursor::{Cursor, FacetCursor, Kinds, Window},
         plan,
@@ -103,7 +102,7 @@ impl EventIndex {
     /// Rebuilds the state of the groups from their records (`GRP-1`).
     pub(crate) fn load_groups(&self) -> Result<(), EventDbError> {
         let Some(groups) = self.db.settings().gate.groups() else {
-            return Ok(());
+            return self.load_hosted_elsewhere();
         };
         let view = self.view()?;
         let mut others = view.record_ids().context("read the groups of")?;
@@ -128,6 +127,26 @@ impl EventIndex {
         for id in others {
             if let Some(event) = view.get_ungated(&id)? {
                 groups.observe(&event);
+            }
+        }
+        Ok(())
+    }
+
+    /// With groups off, records have no facet of their own, so the groups' lists lead to the keys that may
+    /// have signed some (`GRP-213`).
+    fn load_hosted_elsewhere(&self) -> Result<(), EventDbError> {
+        let view = self.view()?;
+        let mut hosts = BTreeSet::new();
+        let described = Filter::default().with_kinds([kind::METADATA]);
+        for metadata in view.scan_as_relay(described, Seconds::ZERO) {
+            hosts.insert(metadata?.pubkey());
+        }
+        for host in hosts {
+            let records = Filter::default()
+                .with_authors([host])
+                .with_kinds([kind::RECORD]);
+            for record in view.scan_as_relay(records, Seconds::ZERO) {
+                self.db.settings().gate.observe(&record?);
             }
         }
         Ok(())
@@ -180,27 +199,6 @@ impl EventIndex {
         }
         Ok(())
     }
-
-    /// Whether groups are off here, although some node with this history hosts them.
-    pub fn exposes_groups(&self, now: Seconds) -> Result<bool, EventDbError> {
-        if self.db.settings().gate.groups().is_some() {
-            return Ok(false);
-        }
-        let view = self.view()?;
-        let described = Filter::default().with_kinds([kind::METADATA]);
-        for metadata in view.scan_as_relay(described.with_limit(Some(limit::GROUPS_SAMPLED)), now) {
-            let records = Groups::records_behind(&metadata?).with_limit(Some(1));
-            if view
-                .scan_as_relay(records, now)
-                .next()
-                .transpose()?
-                .is_some()
-            {
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    }
 }
 
 impl EventView {
@@ -223,7 +221,7 @@ impl EventView {
         now: Seconds,
     ) -> impl Iterator<Item = Result<Event, EventDbError>> + use<> {
         let gate = &self.snapshot().db.settings().gate;
-        let mut viewer = Viewer::new(gate.clone());
+        let mut viewer = Viewer::new(gate.clone()).local();
         if let Some(groups) = gate.groups() {
             viewer.authenticate(groups.relay());
         } else {

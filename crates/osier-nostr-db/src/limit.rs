@@ -102,7 +102,3 @@ pub(crate) const REPORTED_MAX: usize = 200;
 
 /// Nodes listed as having shared records. Node ids are free to create. Over it: not listed.
 pub(crate) const UNFOLLOWED_NODES_MAX: usize = 100;
-
-/// Groups that are examined to find out whether an Osier node hosts them. The others may be
-/// mirrored.
-pub const GROUPS_SAMPLED: u64 = 100;

@@ -17,6 +17,7 @@
 //! | `decider`, `forward` | which node decides, and the messages by which other nodes ask it |
 //! | `read` | who may read an event |
 //! | `accepted`, `held`, `foreign` | why an event can be hidden even from members |
+//! | `elsewhere` | what a node with groups off hides |
 //! | `list` | the events that describe a group to clients |
 //! | `kind`, `limit` | constants |
 
@@ -25,6 +26,7 @@ mod branch;
 mod change;
 mod decide;
 mod decider;
+mod elsewhere;
 mod foreign;
 pub mod forward;
 mod group;
@@ -41,8 +43,9 @@ use std::{
 };
 
 pub use decide::{Facts, Policy, check_size, only_removes, references};
+pub use elsewhere::HostedElsewhere;
 pub use list::ListUpdate;
-pub use record::Removal;
+pub use record::{Removal, is_any_record};
 
 use self::{
     accepted::Acceptance, decider::Term, foreign::ForeignRecords, group::Group, held::Held,

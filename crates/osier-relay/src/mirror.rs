@@ -21,7 +21,6 @@ use std::{collections::BTreeSet, fmt::Display, time::Duration};
 
 use osier_nostr::{EventId, EventKey, Filter, Reason, Seconds, nip::nip17::Viewer};
 use osier_nostr_db::EventIndex;
-use tokio::task::block_in_place;
 
 use self::{compare::Difference, error::Result, link::RelayLink, progress::Progress};
 pub use self::{
@@ -160,8 +159,8 @@ struct Transfer<'a> {
     is_live: bool,
     /// Hides private messages that do not belong to our key, and private groups from a push.
     viewer: Viewer,
-    /// Set if groups are off here, so that nothing says which of their events are private.
-    skips_groups: bool,
+    /// Whether a push must leave out what may belong to a private group.
+    guards_groups: bool,
     /// The size of the smallest event that has cost the connection.
     too_large: usize,
     report: TransferReport,
@@ -174,7 +173,8 @@ impl<'a> Transfer<'a> {
         options: &'a TransferOptions,
     ) -> Result<Self> {
         let link = Self::open_link(mirror, options).await?;
-        let mut viewer = Viewer::new(mirror.index.db().settings().gate.clone());
+        let gate = &mirror.index.db().settings().gate;
+        let mut viewer = Viewer::new(gate.clone()).local();
         if let Some(key) = &options.key {
             viewer.authenticate(key.pubkey());
         }
@@ -182,10 +182,8 @@ impl<'a> Transfer<'a> {
         if guards_groups {
             viewer = viewer.outside_groups();
         }
-        let now = mirror.clock.now().wall;
-        let skips_groups = guards_groups && block_in_place(|| mirror.index.exposes_groups(now))?;
         Ok(Self {
-            skips_groups,
+            guards_groups,
             too_large: usize::MAX,
             mirror,
             target,

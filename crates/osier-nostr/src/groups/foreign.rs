@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    Groups, H, group_of, kind,
+    Groups, kind,
     read::named_groups,
     record::{Record, Slot},
 };
@@ -21,18 +21,6 @@ use crate::{
 pub(super) type ForeignRecords = BTreeMap<Box<str>, BTreeMap<EventId, PublicKey>>;
 
 impl Groups {
-    /// Whether the event is the record by which a relay with another key describes a group.
-    pub fn is_foreign_record(&self, event: &Event) -> bool {
-        self.foreign_group(event).is_some()
-    }
-
-    /// Matches the records by which the author of a kind 39000 hosts its group, if it runs Osier.
-    pub fn records_behind(metadata: &Event) -> Filter {
-        let own = Filter::default().with_authors([metadata.pubkey()]);
-        own.with_kinds([kind::RECORD])
-            .with_tag(H, group_of(metadata))
-    }
-
     /// Whether the filter could match events that nobody is shown for now: of a group that only
     /// another key has recorded, or held back (`GRP-8`).
     pub fn may_hide(&self, filter: &Filter) -> bool {

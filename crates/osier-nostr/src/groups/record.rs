@@ -63,7 +63,7 @@ impl<'e> Record<'e> {
 }
 
 /// Whether the event has the form of a record, whichever relay key has signed it.
-pub(super) fn is_any_record(event: &Event) -> bool {
+pub fn is_any_record(event: &Event) -> bool {
     event.kind() == kind::RECORD
         && event
             .values("d")

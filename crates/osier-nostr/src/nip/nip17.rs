@@ -18,7 +18,7 @@ use std::{
 use crate::{
     event::Event,
     filter::Filter,
-    groups::{self, Groups},
+    groups::{self, Groups, HostedElsewhere},
     key::PublicKey,
     kind::EventKind,
     moderation::Lists,
@@ -32,6 +32,8 @@ pub struct Gate {
     /// Shown only to their signer and recipients.
     kinds: Arc<BTreeSet<EventKind>>,
     groups: Option<Groups>,
+    /// Empty while groups are on.
+    elsewhere: HostedElsewhere,
     withholding: Withholding,
 }
 
@@ -75,6 +77,7 @@ impl Gate {
         Self {
             kinds: Arc::new(kinds),
             groups: None,
+            elsewhere: HostedElsewhere::default(),
             withholding: Withholding::default(),
         }
     }
@@ -87,6 +90,26 @@ impl Gate {
 
     pub fn groups(&self) -> Option<&Groups> {
         self.groups.as_ref()
+    }
+
+    pub fn hosted_elsewhere(&self) -> &HostedElsewhere {
+        &self.elsewhere
+    }
+
+    /// Applies a stored event to the rules for reading groups.
+    pub fn observe(&self, event: &Event) {
+        match &self.groups {
+            Some(groups) => groups.observe(event),
+            None => self.elsewhere.observe(event),
+        }
+    }
+
+    /// Whether the filter could match group events that no client is shown for now (`NOS-61`).
+    pub fn may_hide(&self, filter: &Filter) -> bool {
+        match &self.groups {
+            Some(groups) => groups.may_hide(filter),
+            None => self.elsewhere.may_hide(filter),
+        }
     }
 
     /// While set, clients see no group events, whether groups are on or off, and the index withholds what
@@ -140,6 +163,8 @@ pub struct Viewer {
     lists: Option<Arc<Lists>>,
     /// Whether the keys give no rights in groups.
     is_outside_groups: bool,
+    /// Whether it is the node itself, or its operator, who can read the log anyway.
+    is_local: bool,
 }
 
 /// Whether a viewer may use a filter. Ordered by severity.
@@ -166,7 +191,15 @@ impl Viewer {
             banned: BTreeSet::new(),
             lists: None,
             is_outside_groups: false,
+            is_local: false,
         }
+    }
+
+    /// Also sees the groups that other nodes host (`GRP-213`).
+    #[must_use]
+    pub fn local(mut self) -> Self {
+        self.is_local = true;
+        self
     }
 
     /// Sees of groups only what an anonymous client does, whatever its keys.
@@ -216,7 +249,7 @@ impl Viewer {
 
     /// Whether an event that the index does not list as gated may be hidden all the same.
     pub fn checks_every_event(&self) -> bool {
-        self.gate.lacks_records()
+        self.gate.lacks_records() || !self.is_local && !self.gate.elsewhere.is_empty()
     }
 
     /// Whether any gated event could be visible.
@@ -238,7 +271,7 @@ impl Viewer {
                 .is_some_and(|groups| self.keys.contains(&groups.relay()));
         }
         let Some(groups) = self.gate.groups() else {
-            return true;
+            return self.is_local || !self.gate.elsewhere.hides(event);
         };
         if !groups::is_group_event(event) {
             return true;

@@ -5,8 +5,10 @@ use std::{collections::BTreeSet, sync::Arc, time::Instant};
 use bytes::Bytes;
 use osier::{Osier, Topic};
 use osier_nostr::{
-    Event, EventKind, Hidden, Prefix, PublicKey, Reason, UnverifiedEvent, groups::Groups,
-    moderation::Lists, nip::nip70,
+    Event, EventKind, Hidden, Prefix, PublicKey, Reason, UnverifiedEvent,
+    groups::{self, Groups},
+    moderation::Lists,
+    nip::nip70,
 };
 use osier_nostr_db::{Admission, EventIndex, verify_in_parallel};
 
@@ -65,12 +67,10 @@ impl EventSource<'_> {
                 ))
             }
             // Anybody can sign one, and it would cost every broad query its `finish` (`NOS-61`).
-            Self::Relay { .. } if groups.is_some_and(|groups| groups.is_foreign_record(event)) => {
-                Some(Reason::new(
-                    Prefix::Restricted,
-                    "it is a group record of another relay",
-                ))
-            }
+            Self::Relay { .. } if groups::is_any_record(event) => Some(Reason::new(
+                Prefix::Restricted,
+                "it is a group record of another relay",
+            )),
             Self::Relay { keys, .. } => lists
                 .refusal(event)
                 .or_else(|| nip70::check(event, keys).err()),

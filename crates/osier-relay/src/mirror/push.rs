@@ -20,7 +20,8 @@ impl Transfer<'_> {
     pub(super) async fn push(&mut self, ids: &[EventId]) -> Result<()> {
         for ids in ids.chunks(limit::MIRROR_IN_FLIGHT_MAX) {
             let mut events = self.events(ids)?;
-            if self.skips_groups {
+            let gate = &self.mirror.index.db().settings().gate;
+            if self.guards_groups && !gate.hosted_elsewhere().is_empty() {
                 for event in events.extract_if(.., |event| groups::is_group_event(event)) {
                     self.report.reason(
                         event.id(),

@@ -279,10 +279,8 @@ impl Reader {
     }
 
     fn may_hide_group_events<'a>(&self, mut filters: impl Iterator<Item = &'a Filter>) -> bool {
-        let Some(groups) = self.index.db().settings().gate.groups() else {
-            return false;
-        };
-        filters.any(|filter| groups.may_hide(filter))
+        let gate = &self.index.db().settings().gate;
+        filters.any(|filter| gate.may_hide(filter))
     }
 
     /// A quick job starts on the connection's task, which must not wait for a bucket.

@@ -13,7 +13,7 @@ impl Relay {
         filter: Filter,
         mut visit: impl FnMut(&Event),
     ) -> Result<(), EventDbError> {
-        let mut viewer = Viewer::new(self.settings().nostr.gate.clone());
+        let mut viewer = Viewer::new(self.settings().nostr.gate.clone()).local();
         viewer.authenticate(key);
         viewer.authenticate(self.settings().server.identity.relay_key.unwrap_or(key));
         let page = Page {

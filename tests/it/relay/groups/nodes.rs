@@ -185,15 +185,12 @@ fn after_a_takeover_the_more_private_reading_wins() {
     }
     insist(&first, &event(ADMIN, 9008, &[]));
     until_count(&mut login(&second, ADMIN), &json!({ "kinds": [9] }), 0);
-    // With groups off, only removal can hide them.
-    let plain = Node::start_in(second.stop());
-    assert!(
-        found(
-            &mut Client::connect(&plain),
-            &json!({ "kinds": [9, 39_000] })
-        )
-        .is_empty()
-    );
+    // An export has hidden events too, so only removal keeps them out of it.
+    wait_until("the events are removed", || {
+        let exported = second.ok(&["export", "lobby"]);
+        assert!(exported.contains(r#""kind":9008,"#));
+        !exported.contains(r#""kind":9,"#) && !exported.contains(r#""kind":39000,"#)
+    });
 }
 
 /// GRP-211: the request waits in the socket of the suspended node.

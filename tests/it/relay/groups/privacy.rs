@@ -1,13 +1,17 @@
 //! Private events change nothing that an outsider receives, by any route (`GRP-9`).
 
+use std::collections::BTreeSet;
+
 use osier_nostr::{Event, testing};
 use serde_json::{Value, json};
 
-use super::{ADMIN, MEMBER, STRANGER, create, event, hex, login, refusal, start};
+use super::{
+    ADMIN, MEMBER, STRANGER, create, event, found, hex, login, nodes::beside, refusal, start,
+};
 use crate::{
     relay::nips::document,
     support::{
-        client::{Client, now},
+        client::{Client, ids, now},
         node::{Folder, Node, is_complete},
         osier, wait_until,
     },
@@ -217,4 +221,46 @@ fn a_private_message_is_reposted_only_in_its_group() {
     let repost = |tags: &[&[&str]]| testing::event(ADMIN, now(), 16, tags, message.json());
     assert!(refusal(&mut admin, &repost(&[])).starts_with("blocked:"));
     admin.publish_all([&message, &repost(&[&["h", "g"]])]);
+}
+
+/// GRP-213.
+#[test]
+fn a_node_with_groups_off_shows_no_group_of_another_node() {
+    let host = start(Folder::new());
+    host.until_status("lobby", is_complete);
+    let plain = Node::start_in(beside(&host));
+    plain.until_status("lobby", is_complete);
+    let mut listener = Client::connect(&plain);
+    listener.req("live", &[json!({})]);
+
+    let secret = event(MEMBER, 9, &[]);
+    let note = testing::note(ADMIN, now(), "public");
+    create(&host, &[&["private"]]).publish_all([&secret, &note]);
+    let first = listener.expect("EVENT", "live");
+    assert_eq!(first[2]["id"], note.id().to_string());
+
+    // Other protocols use the tag `h` too, and no client can have their events hidden.
+    let unrelated = testing::event(STRANGER, now(), 445, &[&["h", "mls"]], "");
+    let tags: &[&[&str]] = &[&["d", "osier/group/x/metadata"], &["h", "mls"]];
+    let record = testing::event(STRANGER, now(), 30_078, tags, "");
+    let mut stranger = Client::connect(&plain);
+    assert!(refusal(&mut stranger, &record).starts_with("restricted:"));
+    stranger.publish_all([&unrelated]);
+
+    let shows_the_rest = |node: &Node| {
+        let mut client = Client::connect(node);
+        let rest = BTreeSet::from_iter(ids([&note, &unrelated]));
+        assert_eq!(found(&mut client, &json!({})), rest);
+        for filter in [
+            json!({ "ids": ids([&secret]) }),
+            json!({ "kinds": [9, 30_078, 39_002] }),
+            json!({ "authors": [hex(MEMBER)] }),
+            json!({ "#h": ["g"] }),
+        ] {
+            assert_eq!(found(&mut client, &filter), BTreeSet::new(), "{filter}");
+            assert_eq!(client.count(&[filter])["approximate"], true);
+        }
+    };
+    shows_the_rest(&plain);
+    shows_the_rest(&Node::start_in(plain.stop()));
 }

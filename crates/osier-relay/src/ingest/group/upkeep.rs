@@ -146,18 +146,18 @@ impl GroupHost {
     }
 }
 
-/// On a node with groups off, reports that it shows the groups of other nodes to everybody.
-pub(crate) async fn warn_while_exposed(relay: Arc<Relay>) {
+/// On a node with groups off, reports that it withholds the groups of other nodes (`GRP-213`).
+pub(crate) async fn warn_while_off(relay: Arc<Relay>) {
     let health = relay.osier.health("groups", "off");
+    let elsewhere = relay.index.db().settings().gate.hosted_elsewhere();
     loop {
-        match on_index(|| relay.index.exposes_groups(relay.clock.now().wall)) {
-            Ok(true) => health.warn(
-                "relay.groups is off, so every client of this node can read the stored groups, even \
-                 private ones; turn it on with the relay's key, or set listen_relay to \"off\"",
-            ),
-            Ok(false) | Err(_) => health.succeed(),
+        if !elsewhere.is_empty() {
+            health.warn(
+                "relay.groups is off, so this node shows none of the groups that other nodes host, and \
+                 sends no `finish`; turn it on with the relay's key, or set listen_relay to \"off\"",
+            );
         }
-        sleep(EXPOSURE_CHECK_INTERVAL).await;
+        sleep(OFF_CHECK_INTERVAL).await;
     }
 }
 
@@ -165,7 +165,7 @@ pub(crate) async fn warn_while_exposed(relay: Arc<Relay>) {
 const UPKEEP_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Groups arrive by sync, usually right after the node has joined.
-const EXPOSURE_CHECK_INTERVAL: Duration = Duration::from_secs(10);
+const OFF_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Events of a deleted group removed per upkeep, so that other groups are not held up.
 const PURGE_EVENTS: usize = 2_000;
