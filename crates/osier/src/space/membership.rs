@@ -101,6 +101,19 @@ impl Space {
         Ok(JoinRole::new(self.role()?, self.control.is_light()?))
     }
 
+    /// Members count on a closed space's archive to keep everything. One that offloads its other topics has no
+    /// bucket for a new one yet, so as a replay node it would delete that topic's old entries.
+    fn role_in_new_topic(&self) -> Result<JoinRole> {
+        let role = self.join_role()?;
+        let log = self.control.roster_log()?;
+        let is_archive =
+            log.is_some_and(|log| log.roster().archives().contains_key(&self.node.id()));
+        if is_archive && role.reported() == Role::Replay {
+            return Ok(JoinRole::Replica(Role::Archive));
+        }
+        Ok(role)
+    }
+
     /// The joined topics that a change of the space's role would change.
     ///
     /// # Errors
@@ -224,7 +237,7 @@ impl Space {
             ticket = ticket.with_address(node, &address);
         }
         let options = JoinPlan {
-            role: Some(space.join_role()?),
+            role: Some(space.role_in_new_topic()?),
             // The application may be joining it right now, in a role of its own choice.
             keeps_known: true,
             may_be_closed: space.is_closed(),
