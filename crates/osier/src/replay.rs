@@ -6,7 +6,6 @@ use osier_status::SyncEvent;
 use crate::{
     error::{Error, Result},
     event::Event,
-    node::Osier,
     position::Position,
     stream::Watch,
     topic::Topic,
@@ -39,12 +38,14 @@ impl Topic {
     /// ```
     ///
     /// # Errors
-    /// If the topic is left or the node stops first, and as for [`Topic::watch`].
+    /// If the topic is left, is given a role that keeps only a part, or the node stops first, and as for
+    /// [`Topic::watch`].
     pub async fn replay(&self, mut on_event: impl FnMut(Event)) -> Result<Watch> {
         let mut from = Position::START;
+        let mut topic = self.kept_whole().await?;
         // A watch also ends when the topic is joined again.
         loop {
-            let mut watch = self.kept_whole().await?.watch_resumed(from).await?;
+            let mut watch = topic.watch_resumed(from).await?;
             while let Some(event) = watch.next().await {
                 let is_last = matches!(&event, Event::Sync(SyncEvent::HistorySynced(synced)) if is_complete(synced));
                 match event {
@@ -55,6 +56,11 @@ impl Topic {
                     return Ok(watch);
                 }
             }
+            topic = self.as_joined().await?;
+            // Making it whole again would undo the change of role.
+            if topic.omits_entries()? {
+                return Err(Error::PartialHistory);
+            }
             from = self.resume(watch.cursor()).await?;
         }
     }
@@ -62,16 +68,21 @@ impl Topic {
     /// This topic, in a role that drops nothing.
     #[doc(hidden)]
     pub async fn kept_whole(&self) -> Result<Self> {
-        self.inner.running().ok_or(Error::Offline)?;
-        let node = Osier {
-            inner: self.inner.clone(),
-        };
-        // A join may be under way.
-        drop(self.inner.lock_topic(self.id()).await);
-        let topic = node.topic(self.id())?;
-        if !self.inner.store()?.omits_entries(self.id())? {
+        let topic = self.as_joined().await?;
+        if !topic.omits_entries()? {
             return Ok(topic);
         }
-        node.join_as(&topic.ticket, Role::Peer).await
+        self.osier().join_as(&topic.ticket, Role::Peer).await
+    }
+
+    /// This topic in its present role, once a join that is under way has ended.
+    async fn as_joined(&self) -> Result<Self> {
+        self.inner.running().ok_or(Error::Offline)?;
+        drop(self.inner.lock_topic(self.id()).await);
+        self.osier().topic(self.id())
+    }
+
+    fn omits_entries(&self) -> Result<bool> {
+        Ok(self.inner.store()?.omits_entries(self.id())?)
     }
 }

@@ -18,7 +18,7 @@ use osier_store::TopicRecord;
 pub use self::completion::Trusted;
 use crate::{
     error::{Error, Result},
-    node::Inner,
+    node::{Inner, Osier},
     page::{self, LogReader, Order, Page, blocking},
     position::Position,
     record,
@@ -85,6 +85,12 @@ impl Topic {
             role: record.role,
             rule,
         })
+    }
+
+    pub(crate) fn osier(&self) -> Osier {
+        Osier {
+            inner: Arc::clone(&self.inner),
+        }
     }
 
     /// Runs `read` on a snapshot of the topic, on a blocking thread.

@@ -191,12 +191,9 @@ impl Topic {
     }
 
     pub(crate) fn closed_space(&self) -> Result<Option<Space>> {
-        let node = Osier {
-            inner: Arc::clone(&self.inner),
-        };
         self.ticket
             .closed_space()
-            .map(|id| node.space(id))
+            .map(|id| self.osier().space(id))
             .transpose()
     }
 

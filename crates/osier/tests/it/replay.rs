@@ -7,7 +7,10 @@ use osier::{
     SpaceCursor, SpaceMessageWatch, SpaceUpdate, SyncEvent, Topic, TopicId, Watch, Window, Writing,
     internal::{JoinRole, core::Retraction},
 };
-use tokio::time::{sleep, timeout};
+use tokio::{
+    sync::Notify,
+    time::{sleep, timeout},
+};
 
 const PATIENCE: Duration = Duration::from_mins(1);
 
@@ -74,6 +77,27 @@ async fn a_replay_ends_after_the_whole_history_in_every_role_and_state() {
         }
     }
     owner.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replay_does_not_undo_a_change_of_role() {
+    let folder = tempfile::tempdir().unwrap();
+    let owner = open(folder.path(), "owner").await;
+    let original = owner.create_topic("document").await.unwrap();
+    let ticket = original.ticket().unwrap();
+    owner.shutdown().await;
+    let member = open(folder.path(), "member").await;
+    let topic = member.join(&ticket).await.unwrap();
+    let has_begun = Notify::new();
+    let replay = timeout(PATIENCE, topic.replay(|_| has_begun.notify_one()));
+    let make_light = async {
+        has_begun.notified().await;
+        member.join_with(&ticket, JoinOptions::new().light()).await
+    };
+    let (replayed, light) = tokio::join!(replay, make_light);
+    assert!(matches!(replayed, Ok(Err(osier::Error::PartialHistory))));
+    assert!(light.unwrap().is_light().unwrap());
+    member.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
