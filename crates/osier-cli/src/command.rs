@@ -26,7 +26,6 @@ pub(crate) mod status;
 pub(crate) mod store;
 pub(crate) mod topic;
 pub(crate) mod trust;
-mod typo;
 pub(crate) mod value;
 pub(crate) mod watch;
 

@@ -205,6 +205,9 @@ impl Driver {
                     let _ = reply.send(Ok(connections.is_alive(peer).await));
                 });
             }
+            Command::ConnectedPeers(reply) => {
+                let _ = reply.send(Ok(self.connections.connected_peers()));
+            }
             Command::Stop => unreachable!("`run` returns on `Stop`"),
         }
     }

@@ -43,6 +43,7 @@ pub(crate) enum Command {
     Timeline(TopicId, Wanted, Responder<TimelineFeed>),
     AskToHost(Server, HostRequest, Responder<()>),
     Probe(NodeId, Responder<bool>),
+    ConnectedPeers(Responder<Vec<NodeId>>),
     /// The command channel closes when shutdown is complete.
     Stop,
 }

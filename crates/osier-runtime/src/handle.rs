@@ -438,6 +438,11 @@ impl Node {
             .unwrap_or(false)
     }
 
+    /// The nodes with an open connection, for whichever topic.
+    pub async fn connected_peers(&self) -> Result<Vec<NodeId>, NodeError> {
+        self.call(Command::ConnectedPeers).await
+    }
+
     /// Asks a server to keep a closed space.
     pub async fn ask_to_host(&self, server: Server, request: HostRequest) -> Result<(), NodeError> {
         self.call(|reply| Command::AskToHost(server, request, reply))

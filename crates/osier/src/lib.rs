@@ -145,6 +145,7 @@ mod space;
 mod stream;
 mod timeline;
 mod topic;
+mod typo;
 mod unread;
 mod up_to_date;
 mod value;

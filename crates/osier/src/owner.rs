@@ -67,8 +67,9 @@ impl Topic {
     /// ```
     ///
     /// # Errors
-    /// If this node does not own the topic, or the disk fails.
+    /// If this node does not own the topic, the id is a mistyped one of a connected node, or the disk fails.
     pub async fn grant(&self, node: NodeId, rank: Rank, role: Role) -> Result<EntryHash> {
+        self.inner.refuse_mistyped(node).await?;
         let rank = rank.get();
         self.publish_access(vec![Control::Grant { node, rank, role }], None)
             .await

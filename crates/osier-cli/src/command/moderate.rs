@@ -4,7 +4,7 @@ use osier_api::{
     Moderated, ModerationLog, ModerationRecord, ModerationRequest, ModerationRules, Reports,
 };
 
-use super::{Context, typo};
+use super::Context;
 use crate::{
     args::{ActionArgs, ModerateCommand},
     client::Client,
@@ -35,10 +35,7 @@ pub(crate) fn run(context: &Context, command: ModerateCommand) -> Result {
         ModerateCommand::Allow(args) => ("allow", args),
         ModerateCommand::Clear(args) => ("clear", args),
         ModerateCommand::Dismiss(args) => ("dismiss", args),
-        ModerateCommand::Follow { node: followed } => {
-            typo::refuse_mistyped(&node, &followed)?;
-            ("follow", about_node(followed))
-        }
+        ModerateCommand::Follow { node } => ("follow", about_node(node)),
         ModerateCommand::Unfollow { node } => ("clear", about_node(node)),
         ModerateCommand::Reports => return reports(out, &node),
         ModerateCommand::Ls => return rules(out, &node),

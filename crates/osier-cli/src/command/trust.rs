@@ -2,7 +2,7 @@
 
 use osier_api::{Distrusted, NamedBucket, SetTrust, Trust, Trusted};
 
-use super::{Context, typo};
+use super::Context;
 use crate::{
     args::{GrantArgs, TrustCommand},
     client::{escape, topic_path},
@@ -22,7 +22,6 @@ pub(crate) fn run(context: &Context, command: TrustCommand) -> Result {
             rank,
             role,
         } => {
-            typo::refuse_mistyped(&client, &node)?;
             let trusted: Trusted = client.put(&path(&topic, "trust", &node), &body(rank, &role))?;
             let text = format!("{node} is trusted as {role} with rank {rank} in {topic}");
             out.print(&trusted, text)
@@ -49,7 +48,6 @@ pub(crate) fn grant(context: &Context, args: &GrantArgs) -> Result {
         bucket,
     } = args;
     let client = context.connect()?;
-    typo::refuse_mistyped(&client, node)?;
     let request = SetTrust {
         rank: *rank,
         role: Some(role.clone()),

@@ -103,6 +103,14 @@ impl Connections {
             .any(PooledConnection::is_live)
     }
 
+    pub(crate) fn connected_peers(&self) -> Vec<NodeId> {
+        let peers = self.peers.lock();
+        let connected = peers
+            .iter()
+            .filter(|(_, peer)| peer.links.iter().any(PooledConnection::is_live));
+        connected.map(|(node, _)| *node).collect()
+    }
+
     /// Returns the newest live connection to `peer`, dialling if there is none.
     pub(crate) async fn to(self: &Arc<Self>, peer: NodeId) -> Dialed {
         let mut dial = {

@@ -69,8 +69,9 @@ impl Topic {
     /// Trusts a provider, on this node only. Durable when this returns.
     ///
     /// # Errors
-    /// If the list is full, or the disk fails.
+    /// If the list is full, the id is a mistyped one of a connected node, or the disk fails.
     pub async fn trust(&self, node: NodeId, rank: Rank, role: Role) -> Result<()> {
+        self.inner.refuse_mistyped(node).await?;
         let running = self.inner.node().await?;
         Ok(running.trust(self.id, node, Some((rank, role))).await?)
     }

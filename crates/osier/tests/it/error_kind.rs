@@ -31,3 +31,27 @@ async fn common_mistakes_have_their_own_kinds() {
     let too_late = topic.publish("hello").await;
     assert_kind(&too_late.unwrap_err(), ErrorKind::Stopped);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mistyped_id_of_a_connected_node_is_refused_with_the_right_one() {
+    let dir = tempfile::tempdir().unwrap();
+    let open = |name| Osier::builder().data_dir(dir.path().join(name)).open();
+    let (owner, member) = (open("owner").await.unwrap(), open("member").await.unwrap());
+    let topic = owner.create_topic("news").await.unwrap();
+    let joined = member.join(&topic.ticket().unwrap()).await.unwrap();
+    joined.replay(drop).await.unwrap();
+
+    let mut bytes = *member.id().as_bytes();
+    bytes[31] ^= 1;
+    let mistyped = osier::NodeId::from_bytes(bytes);
+    let granted = topic.grant(mistyped, Rank::DEFAULT, Role::Archive).await;
+    let trusted = topic.trust(mistyped, Rank::DEFAULT, Role::Archive).await;
+    for error in [granted.unwrap_err(), trusted.unwrap_err()] {
+        assert_kind(&error, ErrorKind::InvalidInput);
+        assert!(error.to_string().contains(&member.id().to_string()));
+    }
+    assert!(!topic.is_granted(mistyped).unwrap());
+    topic.grant_writer(member.id()).await.unwrap();
+    member.shutdown().await;
+    owner.shutdown().await;
+}

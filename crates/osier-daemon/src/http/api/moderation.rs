@@ -10,7 +10,7 @@ use osier_api::{
 use osier_http::{ApiError, ApiResult, Body, Params};
 use osier_relay::{
     Decision, Moderator, RelayError,
-    moderation::{Action, Category, Verb},
+    moderation::{Action, Category, Subject, Verb},
 };
 
 use super::nostr::service;
@@ -32,6 +32,11 @@ pub(crate) async fn act(
     let nostr = service(&shared)?;
     let moderator = nostr.moderator();
     let actions = tokio::task::block_in_place(|| parse(&moderator, &request))?;
+    for action in &actions {
+        if let (Verb::Follow, Subject::Node(node)) = (action.verb(), action.subject()) {
+            shared.osier.refuse_mistyped(node).await?;
+        }
+    }
     let target = if request.local == Some(true) {
         None
     } else {
