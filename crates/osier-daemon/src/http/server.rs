@@ -4,8 +4,9 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use axum::{
     Router,
+    body::{HttpBody, to_bytes},
     extract::{DefaultBodyLimit, Request, State},
-    http::{HeaderName, HeaderValue, Method, header},
+    http::{HeaderName, HeaderValue, Method, StatusCode, header},
     middleware::{self, Next},
     response::Response,
 };
@@ -221,6 +222,7 @@ fn router(mut shared: Shared, guard: Guard, settings: &Settings) -> Router {
     description.merge(without_token);
     shared.description = Arc::new(openapi::describe(description));
     let guarded = guarded
+        .layer(middleware::from_fn(read_small_body))
         .layer(DefaultBodyLimit::max(settings.request_bytes_max))
         .layer(middleware::from_fn_with_state(guard.clone(), auth::token));
     let open = open.layer(DefaultBodyLimit::max(limit::OPEN_REQUEST_BYTES_MAX));
@@ -244,6 +246,19 @@ fn cors(origins: &Origins) -> CorsLayer {
             header::CONTENT_TYPE,
             HeaderName::from_static("last-event-id"),
         ])
+}
+
+/// Clients send `{}` to routes that read no body. If that arrived after the response had begun, closing the
+/// socket with unread bytes would reset the connection, and cut off a long response.
+async fn read_small_body(request: Request, next: Next) -> Result<Response, StatusCode> {
+    let length = request.body().size_hint().exact();
+    if length.is_none_or(|length| length == 0 || length > limit::SMALL_BODY_BYTES_MAX as u64) {
+        return Ok(next.run(request).await);
+    }
+    let (head, body) = request.into_parts();
+    let bytes = to_bytes(body, limit::SMALL_BODY_BYTES_MAX).await;
+    let bytes = bytes.map_err(|_| StatusCode::BAD_REQUEST)?;
+    Ok(next.run(Request::from_parts(head, bytes.into())).await)
 }
 
 async fn count(State(shared): State<Shared>, request: Request, next: Next) -> Response {

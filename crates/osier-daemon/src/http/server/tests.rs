@@ -10,6 +10,7 @@ use ureq::{Agent, Body, http::Response};
 use super::*;
 
 mod advice;
+mod body;
 mod description;
 mod page;
 mod refusal;
