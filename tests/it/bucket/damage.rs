@@ -68,7 +68,7 @@ fn a_lost_segment_blocks_no_upload_and_ends_the_vouching() {
     let owner = Node::start_with(owner, &SETTINGS);
     owner.publish_lines(TOPIC, &lines("late", 50));
     let (_, said) = fails(&owner.data(), &["archive", TOPIC]);
-    assert!(said.contains("Repair"), "{said}");
+    assert!(said.contains("A bucket needs repair"), "{said}");
     owner.until_status(TOPIC, |status| status["status"]["complete"] == false);
     wait_until("it is not ready", || owner.ask("/readyz").0 == 503);
     let copy = Folder::copy_of(&owner.data());
