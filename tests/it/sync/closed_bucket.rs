@@ -213,3 +213,23 @@ fn a_server_that_offloads_takes_and_confirms_what_members_write() {
         member.until_status("general", |status| status["status"]["pending"] == 0);
     }
 }
+
+/// As a replay node without a bucket, it would delete the topic's old entries.
+#[test]
+fn a_server_that_offloads_its_space_keeps_all_of_a_new_topic() {
+    let Club { server, owner } = Club::found();
+    let bucket = tempfile::tempdir().unwrap();
+    deliver(&owner, &server, "hello");
+    archive_club(&server, &arg(bucket.path()));
+    let ticket = server.ok(&["space", "ticket", "club"]);
+    let as_replay = ["--role", "replay", "--delete-history"];
+    server.ok(&[&["space", "join", ticket.trim()][..], &as_replay].concat());
+    server.until_state("club", is_complete);
+    assert_eq!(server.state("general")["role"], "replay");
+
+    owner.ok(&["space", "topic", "club", "later"]);
+    wait_until("the server has the topic", || {
+        server.ok(&["topic", "ls"]).contains("later")
+    });
+    assert_eq!(server.state("later")["role"], "archive");
+}

@@ -39,7 +39,7 @@ pub use self::{
         SetAside,
     },
 };
-use crate::{Error, NodeError, Osier, Result, Space, Topic, node::JoinPlan};
+use crate::{Error, NodeError, Result, Space, Topic, node::JoinPlan};
 
 /// What the roster of a closed space means for this node in one topic.
 #[doc(hidden)]

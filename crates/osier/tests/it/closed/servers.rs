@@ -124,19 +124,3 @@ async fn the_recovery_link_and_a_second_archive_outlive_the_server_and_the_owner
     shows(&general, &["old", "new"]).await;
     club.close(&[&member.node, &returned.node, &spare]).await;
 }
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_server_keeps_all_of_a_new_topic_whatever_its_role_in_the_space() {
-    let club = Club::found().await;
-    let ticket = club.owner.space.ticket().unwrap();
-    let as_replay = osier::JoinOptions::new().role(osier::Role::Replay);
-    let joined = club.server.join_space_with(&ticket, as_replay).await;
-    let server = Person {
-        node: club.server.clone(),
-        space: joined.unwrap(),
-    };
-    let created = club.owner.space.create_topic(Writing::Open, "later");
-    created.await.unwrap();
-    assert_eq!(server.topic("later").await.role(), osier::Role::Archive);
-    club.close(&[]).await;
-}
