@@ -11,7 +11,9 @@ use std::{
 
 use bytes::Bytes;
 use osier_core::{Entry, Item, Label, SubjectId, TopicId, Verified, WireEntry};
-use osier_nostr::{Commit, ENTRY_KIND, Event, EventId, IMPORT_SUBJECT, nip::nip09, read_item};
+use osier_nostr::{
+    Commit, ENTRY_KIND, Event, EventId, IMPORT_SUBJECT, groups, nip::nip09, read_item,
+};
 use osier_store::{ItemLocation, LogChange, LogItems, Lsn, Projection, RangeSets, Store, TopicNo};
 use parking_lot::Mutex;
 use redb::{ReadTransaction, ReadableTable, WriteTransaction};
@@ -177,9 +179,7 @@ impl EventDb {
         for logged in &visible {
             self.settings.gate.observe(&logged.event);
         }
-        if self.settings.gate.groups().is_some() {
-            self.note_arrivals(&visible, entries);
-        }
+        self.note_arrivals(&visible, entries);
         // Deferred commits have taken their numbers already.
         let commit = meta::next_commit(&mut writer.tables.meta, self.durable())?;
         self.pending.store(commit.0, Ordering::SeqCst);
@@ -227,7 +227,7 @@ impl EventDb {
         let remote = events
             .iter()
             .filter(|logged| !own.contains(&logged.position.lsn));
-        let in_groups = remote.filter(|logged| self.settings.gate.is_group_event(&logged.event));
+        let in_groups = remote.filter(|logged| groups::is_group_event(&logged.event));
         self.arrivals
             .lock()
             .extend(in_groups.map(|logged| logged.event.id()));
@@ -323,9 +323,9 @@ impl Projection for EventDb {
     }
 
     fn linked(&self, topic: TopicId, holes: u64) {
-        if let Some(groups) = self.settings.gate.groups() {
-            groups.observe_commit(topic, std::mem::take(&mut self.arrivals.lock()), holes);
-        }
+        let arrivals = std::mem::take(&mut *self.arrivals.lock());
+        let held_back = self.settings.gate.held_back();
+        held_back.observe_commit(topic, arrivals, holes);
     }
 
     fn dropped(

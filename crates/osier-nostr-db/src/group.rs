@@ -117,12 +117,8 @@ impl EventIndex {
                 .context("read the groups of")?;
             topics.extend(row.map(|row| row.position.topic));
         }
-        for (topic, holes) in self
-            .holes_of(&view, &topics)
-            .context("read the groups of")?
-        {
-            groups.observe_old_holes(topic, holes);
-        }
+        self.hold_back_for_holes(&view, |_, number| topics.contains(&number))
+            .context("read the groups of")?;
         // The rest may be records of another relay key (`NOS-61`).
         for id in others {
             if let Some(event) = view.get_ungated(&id)? {
@@ -149,21 +145,23 @@ impl EventIndex {
                 self.db.settings().gate.observe(&record?);
             }
         }
-        Ok(())
+        self.hold_back_for_holes(&view, |topic, _| self.db.serves(&topic))
+            .context("read the groups of")
     }
 
-    fn holes_of(
+    /// Nothing says which group events had overtaken others when the node stopped (`GRP-8`).
+    fn hold_back_for_holes(
         &self,
         view: &EventView,
-        numbers: &BTreeSet<TopicNo>,
-    ) -> Result<Vec<(TopicId, u64)>, Cause> {
-        let mut holes = Vec::new();
+        may_have_records: impl Fn(TopicId, TopicNo) -> bool,
+    ) -> Result<(), Cause> {
+        let held_back = self.db.settings().gate.held_back();
         for (topic, number) in self.store.topic_numbers(&view.snapshot().txn)? {
-            if numbers.contains(&number) {
-                holes.push((topic, self.store.snapshot(topic)?.hole_count()));
+            if may_have_records(topic, number) {
+                held_back.observe_old_holes(topic, self.store.snapshot(topic)?.hole_count());
             }
         }
-        Ok(holes)
+        Ok(())
     }
 
     /// Completes the facts that the rules of groups need for an event (`GRP-2`).

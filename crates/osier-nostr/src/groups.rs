@@ -44,18 +44,19 @@ use std::{
 
 pub use decide::{Facts, Policy, check_size, only_removes, references};
 pub use elsewhere::HostedElsewhere;
+pub use held::HeldBack;
 pub use list::ListUpdate;
 pub use record::{Removal, is_any_record};
 
 use self::{
-    accepted::Acceptance, decider::Term, foreign::ForeignRecords, group::Group, held::Held,
-    record::Record,
+    accepted::Acceptance, decider::Term, foreign::ForeignRecords, group::Group, record::Record,
 };
 use crate::{
     event::Event,
     filter::Filter,
     key::PublicKey,
     kind::EventKind,
+    nip::nip70,
     tag::{Letter, Tag},
 };
 
@@ -82,7 +83,6 @@ struct GroupsState {
     removals: BTreeSet<Removal>,
     foreign: ForeignRecords,
     term: Option<Term>,
-    held: Held,
 }
 
 impl GroupsState {
@@ -166,7 +166,7 @@ impl Groups {
     }
 
     /// Whether the event names a group that exists here.
-    pub fn hosts(&self, event: &Event) -> bool {
+    pub(crate) fn hosts(&self, event: &Event) -> bool {
         let state = self.read();
         event.values("h").any(|id| state.groups.contains_key(id))
     }
@@ -204,6 +204,15 @@ pub fn is_request(event: &Event) -> bool {
 
 fn has_code(event: &Event) -> bool {
     event.values("code").next().is_some()
+}
+
+/// The groups of the event that a repost embeds.
+fn reposted_groups(repost: &Event) -> Vec<Box<str>> {
+    let Some(inner) = nip70::reposted(repost) else {
+        return Vec::new();
+    };
+    let tags = inner.claimed_tags().iter().filter(|tag| tag.name() == "h");
+    tags.filter_map(Tag::value).map(Box::from).collect()
 }
 
 /// The id of the event's group, if it names exactly one.

@@ -52,7 +52,7 @@ use self::{
 pub(crate) use self::{
     append::{Appender, no_topic},
     forward::EphemeralForwarder,
-    group::{GroupHost, warn_while_off},
+    group::{GroupHost, upkeep_while_off},
 };
 use crate::{
     limit,

@@ -47,7 +47,7 @@ use crate::{
     ingest::{
         Appender, EphemeralForwarder, GroupHost, ephemeral::Ephemeral, gossip::Inbound,
         import::Importer, purge, refusal, running_imports::RunningImports, target::Target,
-        warn_while_off,
+        upkeep_while_off,
     },
     iroh::IrohRelay,
     limit,
@@ -326,7 +326,7 @@ impl Attached {
         tasks.spawn(withheld::warn(Arc::clone(&relay), watcher.completion()));
         match frontend.groups.clone() {
             Some(host) => tasks.spawn(host.run(group_messages)),
-            None => tasks.spawn(warn_while_off(Arc::clone(&relay))),
+            None => tasks.spawn(upkeep_while_off(Arc::clone(&relay))),
         };
         tasks.spawn(accept::run(
             listener,

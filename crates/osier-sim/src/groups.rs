@@ -273,7 +273,8 @@ impl Relay {
             return;
         }
         if self.flaw == Some(Flaw::NothingIsHeldBack) {
-            groups(world, node).observe_dangling(world.topic(0), u64::MAX);
+            let held_back = index.db().settings().gate.held_back();
+            held_back.observe_dangling(world.topic(0), u64::MAX);
         }
         if let Some(what) = self.oracle.leak(&index) {
             world.fail(format!("n{node}: {what}"));

@@ -21,13 +21,9 @@ use crate::{
 pub(super) type ForeignRecords = BTreeMap<Box<str>, BTreeMap<EventId, PublicKey>>;
 
 impl Groups {
-    /// Whether the filter could match events that nobody is shown for now: of a group that only
-    /// another key has recorded, or held back (`GRP-8`).
+    /// Whether the filter could match events of a group that only another key has recorded.
     pub fn may_hide(&self, filter: &Filter) -> bool {
         let state = self.read();
-        if !state.held.is_empty() {
-            return true;
-        }
         if state.foreign.is_empty() || filter.matches_nothing() {
             return false;
         }

@@ -1,22 +1,30 @@
 //! Holds back group events that have overtaken other entries (`GRP-8`).
 //!
 //! Gossip can deliver a message before the removal that preceded it. The message's entry then opens
-//! a hole in its topic, and nobody reads the message until that is filled.
+//! a hole in its topic, and nobody reads the message until that is filled. On a node with groups off, the
+//! missing entry may be the first record of the message's group (`GRP-213`).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard},
+};
 
 use osier_core::TopicId;
 
-use super::{Groups, limit};
+use super::limit;
 use crate::{event::Event, key::EventId};
 
-#[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Held {
+/// Clones share the state.
+#[derive(Debug, Clone, Default)]
+pub struct HeldBack(Arc<RwLock<Held>>);
+
+#[derive(Debug, Default)]
+struct Held {
     /// Only topics that have holes.
     topics: BTreeMap<TopicId, Holes>,
 }
 
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Debug, Default)]
 struct Holes {
     count: u64,
     /// Those that a trusted provider lacks too. Waiting would not fill them.
@@ -26,10 +34,10 @@ struct Holes {
     holds_all: bool,
 }
 
-impl Groups {
+impl HeldBack {
     /// Notes the group events that a commit brings from other nodes, and the holes after it.
     pub fn observe_commit(&self, topic: TopicId, events: Vec<EventId>, count: u64) {
-        let held = &mut self.write().held;
+        let mut held = self.write();
         let holes = held.topics.entry(topic).or_default();
         holes.count = count;
         holes.events.extend(events);
@@ -47,36 +55,40 @@ impl Groups {
             holds_all: true,
             ..Holes::default()
         };
-        let held = &mut self.write().held;
+        let mut held = self.write();
         held.topics.insert(topic, holes);
         held.release(topic);
     }
 
     /// Notes that a topic is synced, with this many dangling holes. All of them for one that is left.
     pub fn observe_dangling(&self, topic: TopicId, dangling: u64) {
-        let held = &mut self.write().held;
+        let mut held = self.write();
         if let Some(holes) = held.topics.get_mut(&topic) {
             holes.dangling = dangling;
             held.release(topic);
         }
     }
 
-    pub fn holds_back(&self, event: &Event) -> bool {
-        super::is_group_event(event) && self.read().held.contains(event)
+    pub fn contains(&self, event: &Event) -> bool {
+        let holds = |holes: &Holes| holes.holds_all || holes.events.contains(&event.id());
+        super::is_group_event(event) && self.read().topics.values().any(holds)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        let holds_none = |holes: &Holes| !holes.holds_all && holes.events.is_empty();
+        self.read().topics.values().all(holds_none)
+    }
+
+    fn read(&self) -> RwLockReadGuard<'_, Held> {
+        self.0.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn write(&self) -> RwLockWriteGuard<'_, Held> {
+        self.0.write().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Held {
-    pub(super) fn contains(&self, event: &Event) -> bool {
-        let mut topics = self.topics.values();
-        topics.any(|holes| holes.holds_all || holes.events.contains(&event.id()))
-    }
-
-    pub(super) fn is_empty(&self) -> bool {
-        let mut topics = self.topics.values();
-        topics.all(|holes| !holes.holds_all && holes.events.is_empty())
-    }
-
     fn release(&mut self, topic: TopicId) {
         let Some(holes) = self.topics.get_mut(&topic) else {
             return;

@@ -7,15 +7,15 @@ use super::{
     group::{Flag, Group, Role},
     group_of, has_code, is_request, kind, limit,
     record::{self, Slot},
+    reposted_groups,
 };
 use crate::{
     event::Event,
     filter::{Filter, TagCondition},
     key::PublicKey,
     kind::EventKind,
-    nip::nip70,
     reason::{Prefix, Reason},
-    tag::{Letter, Tag},
+    tag::Letter,
 };
 
 type Keys = BTreeSet<PublicKey>;
@@ -40,10 +40,6 @@ impl Groups {
         let Some(group) = group_of(event).and_then(|id| state.groups.get(id)) else {
             return false;
         };
-        // An entry that is still missing may have removed this reader (`GRP-8`).
-        if state.held.contains(event) {
-            return false;
-        }
         // Clients take a stored request for one that has taken effect. A node without groups stores
         // requests without deciding them.
         if is_request(event) && event.pubkey() != self.relay() && !was_accepted(group, event) {
@@ -69,13 +65,9 @@ impl Groups {
 
     /// Refuses a repost that would carry a private group's message out of it (`GRP-204`).
     pub fn check_repost(&self, event: &Event) -> Result<(), Reason> {
-        let Some(inner) = nip70::reposted(event) else {
-            return Ok(());
-        };
-        let state = self.read();
-        let tags = inner.claimed_tags().iter().filter(|tag| tag.name() == "h");
-        for id in tags.filter_map(Tag::value) {
-            let is_private = state
+        for id in &reposted_groups(event) {
+            let is_private = self
+                .read()
                 .groups
                 .get(id)
                 .is_some_and(|group| group.is(Flag::Private));

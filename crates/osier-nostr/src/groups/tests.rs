@@ -565,3 +565,22 @@ proptest! {
         }
     }
 }
+
+/// GRP-213, GRP-8.
+#[test]
+fn with_groups_off_a_message_that_has_overtaken_its_records_is_not_shown() {
+    let gate = Gate::default();
+    let client = Viewer::new(gate.clone());
+    let topic = osier_core::TopicId::from_bytes([1; 32]);
+    let [message, unrelated] =
+        ["g", "mls"].map(|id| testing::event(MEMBER, 1, 9, &[&["h", id]], ""));
+    let early = vec![message.id(), unrelated.id()];
+    gate.held_back().observe_commit(topic, early, 1);
+    assert!(!client.sees(&message) && !client.sees(&unrelated));
+    assert!(client.checks_every_event() && gate.may_hide(&Filter::default()));
+
+    let tags: Tags<'_> = &[&["d", "osier/group/x/metadata"], &["h", "g"]];
+    gate.observe(&testing::event(RELAY, 1, 30_078, tags, ""));
+    gate.held_back().observe_commit(topic, Vec::new(), 0);
+    assert!(!client.sees(&message) && client.sees(&unrelated));
+}

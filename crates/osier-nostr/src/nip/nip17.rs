@@ -18,7 +18,7 @@ use std::{
 use crate::{
     event::Event,
     filter::Filter,
-    groups::{self, Groups, HostedElsewhere},
+    groups::{self, Groups, HeldBack, HostedElsewhere},
     key::PublicKey,
     kind::EventKind,
     moderation::Lists,
@@ -32,14 +32,18 @@ pub struct Gate {
     /// Shown only to their signer and recipients.
     kinds: Arc<BTreeSet<EventKind>>,
     groups: Option<Groups>,
-    /// Empty while groups are on.
-    elsewhere: HostedElsewhere,
     withholding: Withholding,
 }
 
-/// Set while the node may lack records that hide events (`NOS-260`). Clones share it.
+/// Why events are hidden whoever asks. Clones share it.
 #[derive(Debug, Clone, Default)]
-struct Withholding(Arc<AtomicBool>);
+struct Withholding {
+    /// Set while the node may lack records that hide events (`NOS-260`).
+    lacks_records: Arc<AtomicBool>,
+    held_back: HeldBack,
+    /// Empty while groups are on.
+    elsewhere: HostedElsewhere,
+}
 
 /// It is state, and no part of the settings that are compared.
 impl PartialEq for Withholding {
@@ -77,7 +81,6 @@ impl Gate {
         Self {
             kinds: Arc::new(kinds),
             groups: None,
-            elsewhere: HostedElsewhere::default(),
             withholding: Withholding::default(),
         }
     }
@@ -93,33 +96,58 @@ impl Gate {
     }
 
     pub fn hosted_elsewhere(&self) -> &HostedElsewhere {
-        &self.elsewhere
+        &self.withholding.elsewhere
+    }
+
+    pub fn held_back(&self) -> &HeldBack {
+        &self.withholding.held_back
+    }
+
+    /// Refuses a client's event that would carry a group's message out of it, or that bypasses its rules.
+    pub fn check_write(&self, event: &Event) -> Result<(), Reason> {
+        match &self.groups {
+            Some(groups) => groups.check_repost(event),
+            None => self.hosted_elsewhere().check_write(event),
+        }
+    }
+
+    /// Whether the event names a group that this relay hosts, on whichever node.
+    pub fn is_in_hosted_group(&self, event: &Event) -> bool {
+        match &self.groups {
+            Some(groups) => groups.hosts(event),
+            None => self.hosted_elsewhere().is_named_by(event),
+        }
     }
 
     /// Applies a stored event to the rules for reading groups.
     pub fn observe(&self, event: &Event) {
         match &self.groups {
             Some(groups) => groups.observe(event),
-            None => self.elsewhere.observe(event),
+            None => self.hosted_elsewhere().observe(event),
         }
     }
 
     /// Whether the filter could match group events that no client is shown for now (`NOS-61`).
     pub fn may_hide(&self, filter: &Filter) -> bool {
+        if !self.held_back().is_empty() {
+            return true;
+        }
         match &self.groups {
             Some(groups) => groups.may_hide(filter),
-            None => self.elsewhere.may_hide(filter),
+            None => self.hosted_elsewhere().may_hide(filter),
         }
     }
 
     /// While set, clients see no group events, whether groups are on or off, and the index withholds what
     /// it cannot judge.
     pub fn set_lacks_records(&self, lacks: bool) {
-        self.withholding.0.store(lacks, Ordering::SeqCst);
+        self.withholding
+            .lacks_records
+            .store(lacks, Ordering::SeqCst);
     }
 
     pub fn lacks_records(&self) -> bool {
-        self.withholding.0.load(Ordering::SeqCst)
+        self.withholding.lacks_records.load(Ordering::SeqCst)
     }
 
     /// Whether groups are on and the event is subject to their rules.
@@ -249,7 +277,13 @@ impl Viewer {
 
     /// Whether an event that the index does not list as gated may be hidden all the same.
     pub fn checks_every_event(&self) -> bool {
-        self.gate.lacks_records() || !self.is_local && !self.gate.elsewhere.is_empty()
+        let gate = &self.gate;
+        if gate.lacks_records() {
+            return true;
+        }
+        // With groups on, the index lists their events as gated.
+        let is_guarded = gate.groups().is_none() && !self.is_local;
+        is_guarded && !(gate.held_back().is_empty() && gate.hosted_elsewhere().is_empty())
     }
 
     /// Whether any gated event could be visible.
@@ -270,16 +304,20 @@ impl Viewer {
                 .groups()
                 .is_some_and(|groups| self.keys.contains(&groups.relay()));
         }
+        // Asked before the groups, which have the missing records by the time that the event is released (`GRP-8`).
+        let is_held_back = self.gate.held_back().contains(event);
         let Some(groups) = self.gate.groups() else {
-            return self.is_local || !self.gate.elsewhere.hides(event);
+            return self.is_local || !is_held_back && !self.gate.hosted_elsewhere().hides(event);
         };
         if !groups::is_group_event(event) {
             return true;
         }
-        if self.is_outside_groups {
-            return groups.shows(event, &BTreeSet::new());
-        }
-        groups.shows(event, &self.keys)
+        let keys = if self.is_outside_groups {
+            &BTreeSet::new()
+        } else {
+            &self.keys
+        };
+        (!is_held_back || keys.contains(&groups.relay())) && groups.shows(event, keys)
     }
 
     fn is_involved(&self, event: &Event) -> bool {

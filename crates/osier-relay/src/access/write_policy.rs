@@ -4,8 +4,7 @@
 use std::sync::Arc;
 
 use osier_nostr::{
-    Audience, Connection, Event, EventKind, Filter, Letter, Prefix, Published, Reason, groups,
-    inbox,
+    Audience, Connection, Event, EventKind, Filter, Letter, Prefix, Published, Reason, inbox,
     nip::{nip09, nip43, nip70},
 };
 use osier_nostr_db::EventDbError;
@@ -24,13 +23,7 @@ impl Relay {
             return Err(refusal);
         }
         self.check_writer(event, client)?;
-        if let Some(groups) = self.index.db().settings().gate.groups() {
-            groups.check_repost(event)?;
-        } else if groups::is_any_record(event) {
-            // It would hide the events of any group that it names (`GRP-213`).
-            let sentence = "only a relay writes the records of groups";
-            return Err(Reason::new(Prefix::Restricted, sentence));
-        }
+        self.index.db().settings().gate.check_write(event)?;
         // An author who has used up the quota must still be able to take events back.
         if nip09::is_exempt_removal(event) {
             return Ok(());

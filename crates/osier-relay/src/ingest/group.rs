@@ -28,7 +28,7 @@ use tokio::{
     task::{JoinSet, block_in_place},
 };
 
-pub(crate) use self::upkeep::warn_while_off;
+pub(crate) use self::upkeep::upkeep_while_off;
 use self::{forward::Forwarding, upkeep::Backlog};
 use super::append::{Pending, PendingQueue};
 use crate::{

@@ -5,10 +5,9 @@ use std::{collections::BTreeSet, sync::Arc, time::Instant};
 use bytes::Bytes;
 use osier::{Osier, Topic};
 use osier_nostr::{
-    Event, EventKind, Hidden, Prefix, PublicKey, Reason, UnverifiedEvent,
-    groups::{self, Groups},
+    Event, EventKind, Hidden, Prefix, PublicKey, Reason, UnverifiedEvent, groups,
     moderation::Lists,
-    nip::nip70,
+    nip::{nip17::Gate, nip70},
 };
 use osier_nostr_db::{Admission, EventIndex, verify_in_parallel};
 
@@ -55,17 +54,15 @@ pub enum EventSource<'k> {
 }
 
 impl EventSource<'_> {
-    fn refusal(self, event: &Event, lists: &Lists, groups: Option<&Groups>) -> Option<Reason> {
+    fn refusal(self, event: &Event, lists: &Lists, gate: &Gate) -> Option<Reason> {
         match self {
             Self::Own => None,
             Self::Operator => lists.refusal(event),
             // The other relay did not apply this group's rules (`GRP-205`).
-            Self::Relay { .. } if groups.is_some_and(|groups| groups.hosts(event)) => {
-                Some(Reason::new(
-                    Prefix::Restricted,
-                    "its group is hosted here; publish it to this relay",
-                ))
-            }
+            Self::Relay { .. } if gate.is_in_hosted_group(event) => Some(Reason::new(
+                Prefix::Restricted,
+                "its group is hosted here; publish it to this relay",
+            )),
             // Anybody can sign one, and it would cost every broad query its `finish` (`NOS-61`).
             Self::Relay { .. } if groups::is_any_record(event) => Some(Reason::new(
                 Prefix::Restricted,
@@ -255,7 +252,7 @@ impl Importer {
         let mut admission = BatchAdmission::new(&self.index, self.clock.now().wall)?;
         let filled = target.filled_view(&self.index)?;
         let lists = self.index.lists();
-        let groups = self.index.db().settings().gate.groups();
+        let gate = &self.index.db().settings().gate;
         let mut seen = BTreeSet::new();
         let mut fresh = Vec::new();
         for (at, outcome) in batch {
@@ -268,7 +265,7 @@ impl Importer {
             };
             let refusal = match target.of(&event) {
                 Some(topic) => event_source
-                    .refusal(&event, &lists, groups)
+                    .refusal(&event, &lists, gate)
                     .or(admission.refusal(topic, &event)?),
                 None => Some(no_topic()),
             };

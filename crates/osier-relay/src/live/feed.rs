@@ -54,11 +54,9 @@ impl Feeder {
     }
 
     fn deliver(&self, range: LogRange) -> Result<Option<LogRange>, EventDbError> {
-        let groups = self.index.db().settings().gate.groups();
-        if let Some(groups) = groups {
-            // Events that are ready go out ahead of the newer ones in this range.
-            self.hub.postponed.release(groups, &self.hub);
-        }
+        let held_back = self.index.db().settings().gate.held_back();
+        // Events that are ready go out ahead of the newer ones in this range.
+        self.hub.postponed.release(held_back, &self.hub);
         let mut delivered = 0;
         for lsn in range.after.get() + 1..=range.upto.get() {
             if self.hub.is_idle() {
@@ -76,7 +74,7 @@ impl Feeder {
             let Some(fresh) = fresh else { continue };
             delivered += fresh.events.len();
             for event in fresh.events {
-                if groups.is_some_and(|groups| groups.holds_back(&event)) {
+                if held_back.contains(&event) {
                     self.hub.postponed.push(event, &self.hub);
                 } else {
                     // By the commit, a subscription skips what its snapshot already contained.

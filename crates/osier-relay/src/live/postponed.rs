@@ -1,6 +1,6 @@
-//! Live events that wait until the groups no longer hold them back (`GRP-8`).
+//! Live events that wait while they are held back (`GRP-8`).
 
-use osier_nostr::{Event, groups::Groups};
+use osier_nostr::{Event, groups::HeldBack};
 use parking_lot::Mutex;
 
 use crate::{limit, live::hub::Hub};
@@ -27,18 +27,18 @@ impl Postponed {
     }
 
     /// They go out without their commit: a query that began meanwhile has not shown them.
-    pub(crate) fn release(&self, groups: &Groups, hub: &Hub) {
+    pub(crate) fn release(&self, held_back: &HeldBack, hub: &Hub) {
         let waiting = &mut *self.0.lock();
         if waiting
             .events
             .first()
-            .is_some_and(|oldest| groups.holds_back(oldest))
+            .is_some_and(|oldest| held_back.contains(oldest))
         {
             return;
         }
         for event in waiting
             .events
-            .extract_if(.., |event| !groups.holds_back(event))
+            .extract_if(.., |event| !held_back.contains(event))
         {
             waiting.bytes -= event.json().len();
             hub.publish(event, None);

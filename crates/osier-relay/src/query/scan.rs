@@ -232,13 +232,13 @@ impl Reader {
             Work::StartCount(filters, viewer) => {
                 let is_partial = !self.completion.lacks_nothing() || self.is_importing();
                 let view = self.index.view()?;
+                let has_gap = is_partial || self.may_hide_group_events(filters.iter());
                 let Some(index) = self.search_for(filters.iter()) else {
-                    let has_gap = is_partial || self.may_hide_group_events(filters.iter());
                     let count = Box::new(view.start_count(filters, &viewer, now));
                     return self.first_step(handle, &view, Work::Count(count, has_gap));
                 };
                 let count = SearchCount::new(index, &view, filters, &viewer, now);
-                Ok(Continue(Work::SearchCount(Box::new(count), is_partial)))
+                Ok(Continue(Work::SearchCount(Box::new(count), has_gap)))
             }
             Work::Count(count, has_gap) => count_step(count, has_gap),
             Work::SearchCount(mut count, has_gap) => Ok(match count.next(limit::STEP_ROWS)? {

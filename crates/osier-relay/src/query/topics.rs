@@ -13,7 +13,7 @@ use osier::{
     Coverage, Fault, Lsn, NodeId, Osier, Role, SyncEvent, Synced, Topic, TopicId, TopicPhase,
     internal::Rest,
 };
-use osier_nostr::{groups::Groups, nip::nip17::Gate};
+use osier_nostr::{groups::HeldBack, nip::nip17::Gate};
 use osier_nostr_db::EventIndex;
 use parking_lot::Mutex;
 use tokio::{
@@ -227,7 +227,7 @@ pub(crate) struct TopicWatcher {
     index: EventIndex,
     feed: Feed,
     inbound: Arc<Inbound>,
-    groups: Option<Groups>,
+    held_back: HeldBack,
     tasks: JoinSet<()>,
     watched: BTreeMap<TopicId, AbortHandle>,
     /// The last position fed per topic. Kept after leaving, since the topic may be rejoined.
@@ -250,7 +250,7 @@ impl TopicWatcher {
         let imports = Arc::clone(&attached.unfinished);
         let changes = osier.topic_changes();
         let configured = served.as_ref().map_or(0, BTreeSet::len);
-        let groups = gate.groups().cloned();
+        let held_back = gate.held_back().clone();
         let mut watcher = Self {
             completion: Arc::new(Completion::new(changes.clone(), configured, gate, imports)),
             osier,
@@ -259,7 +259,7 @@ impl TopicWatcher {
             index: attached.index.clone(),
             feed,
             inbound,
-            groups,
+            held_back,
             tasks: JoinSet::new(),
             watched: BTreeMap::new(),
             fed: BTreeMap::new(),
@@ -343,9 +343,7 @@ impl TopicWatcher {
             if gone {
                 handle.abort();
                 self.completion.imports.note_change(*id);
-                if let Some(groups) = &self.groups {
-                    groups.observe_dangling(*id, u64::MAX);
-                }
+                self.held_back.observe_dangling(*id, u64::MAX);
             }
             !gone
         });
@@ -365,7 +363,7 @@ impl TopicWatcher {
         let Some((upto, event)) = events.next().await else {
             return Ok(());
         };
-        note_dangling(self.groups.as_ref(), id, &event);
+        note_dangling(&self.held_back, id, &event);
         update_completion(
             &self.completion,
             id,
@@ -384,7 +382,7 @@ impl TopicWatcher {
         let feed = Arc::clone(&self.feed);
         let index = self.index.clone();
         let inbound = Arc::clone(&self.inbound);
-        let groups = self.groups.clone();
+        let held_back = self.held_back.clone();
         let handle = self.tasks.spawn(async move {
             let feed_up_to = |upto: Lsn| {
                 // `fetch_max` hands each position to the feed once, however often it is reported.
@@ -416,7 +414,7 @@ impl TopicWatcher {
                     _ => upto,
                 };
                 feed_up_to(upto);
-                note_dangling(groups.as_ref(), id, &event);
+                note_dangling(&held_back, id, &event);
                 update_completion(&completion, id, &event, events.completion().is_recovering);
             }
         });
@@ -433,14 +431,14 @@ enum Start {
     Beginning,
 }
 
-fn note_dangling(groups: Option<&Groups>, topic: TopicId, event: &SyncEvent) {
+fn note_dangling(held_back: &HeldBack, topic: TopicId, event: &SyncEvent) {
     let synced = match event {
         SyncEvent::State(state) => state.synced.as_ref(),
         SyncEvent::HistorySynced(synced) => Some(synced),
         _ => None,
     };
-    if let (Some(groups), Some(synced)) = (groups, synced) {
-        groups.observe_dangling(topic, synced.dangling);
+    if let Some(synced) = synced {
+        held_back.observe_dangling(topic, synced.dangling);
     }
 }
 

@@ -12,7 +12,7 @@ use super::{
 use crate::support::{
     client::Client,
     json as json_of,
-    node::{Folder, Node, is_complete},
+    node::{Folder, Node, arg, is_complete},
     ok,
     program::Program,
     release::Release,
@@ -223,7 +223,11 @@ fn requests_that_came_through_a_node_without_groups_are_not_served() {
         .map(|kind| event(STRANGER, kind, &[&["p", &hex(STRANGER), "admin"]]));
     let genuine = event(ADMIN, 9000, &[&["p", &hex(4)]]);
     let last = osier_nostr::testing::note(STRANGER, 1, "");
-    Client::connect(&plain).publish_all(forged.iter().chain([&genuine, &last]));
+    // The node refuses them from clients, unlike one of an earlier release.
+    let file = plain.data().join("requests.jsonl");
+    let lines = forged.iter().chain([&genuine, &last]).map(Event::json);
+    fs::write(&file, lines.collect::<Vec<_>>().join("\n")).unwrap();
+    plain.ok(&["import", "lobby", &arg(&file)]);
     until_count(&mut admin, &json!({ "kinds": [1] }), 1);
     assert_eq!(
         found(&mut admin, &json!({ "authors": [hex(STRANGER)] })).len(),

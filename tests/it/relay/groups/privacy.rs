@@ -228,7 +228,8 @@ fn a_private_message_is_reposted_only_in_its_group() {
 fn a_node_with_groups_off_shows_no_group_of_another_node() {
     let host = start(Folder::new());
     host.until_status("lobby", is_complete);
-    let plain = Node::start_in(beside(&host));
+    let search = [("OSIER_RELAY_SEARCH", "true")];
+    let plain = Node::start_with(beside(&host), &search);
     plain.until_status("lobby", is_complete);
     let mut listener = Client::connect(&plain);
     listener.req("live", &[json!({})]);
@@ -246,6 +247,10 @@ fn a_node_with_groups_off_shows_no_group_of_another_node() {
     let mut stranger = Client::connect(&plain);
     assert!(refusal(&mut stranger, &record).starts_with("restricted:"));
     stranger.publish_all([&unrelated]);
+    let repost = testing::event(MEMBER, now(), 16, &[], secret.json());
+    for unjudged in [repost, event(STRANGER, 9, &[])] {
+        assert!(refusal(&mut stranger, &unjudged).contains("has groups turned off"));
+    }
 
     let shows_the_rest = |node: &Node| {
         let mut client = Client::connect(node);
@@ -262,5 +267,11 @@ fn a_node_with_groups_off_shows_no_group_of_another_node() {
         }
     };
     shows_the_rest(&plain);
+    wait_until("the search index is built", || {
+        let counted = stranger.count(&[json!({ "search": "public" })]);
+        counted["count"] == 1
+    });
+    let counted = stranger.count(&[json!({ "search": "public" })]);
+    assert_eq!(counted["approximate"], true);
     shows_the_rest(&Node::start_in(plain.stop()));
 }

@@ -34,10 +34,7 @@ impl GroupHost {
 
     async fn upkeep(&self) {
         self.report_foreign_keys();
-        self.relay
-            .hub
-            .postponed
-            .release(&self.groups, &self.relay.hub);
+        release_postponed(&self.relay);
         let backlog = &mut *self.backlog.lock().await;
         self.remove_events(backlog);
         let changed = self.groups.take_changed();
@@ -70,7 +67,8 @@ impl GroupHost {
         health.warn(format_args!(
             "the store has groups of the relay key {key}, but this node's key is {}, so they \
              are hidden and EOSE does not say finish; copy relay.key from the node that hosts \
-             them and restart, or give them up with `osier moderate remove key {key} --local`",
+             them and restart. Only if that key is lost, `osier moderate remove key {key} --local` erases \
+             their rules for good; their messages then stay hidden only while relay.groups is on",
             self.groups.relay()
         ));
     }
@@ -146,26 +144,31 @@ impl GroupHost {
     }
 }
 
-/// On a node with groups off, reports that it withholds the groups of other nodes (`GRP-213`).
-pub(crate) async fn warn_while_off(relay: Arc<Relay>) {
+/// The live feed does so too, but holes can turn out to be dangling without a new entry (`GRP-8`).
+fn release_postponed(relay: &Relay) {
+    let held_back = relay.index.db().settings().gate.held_back();
+    relay.hub.postponed.release(held_back, &relay.hub);
+}
+
+/// A node with groups off only holds events back, and reports the groups of other nodes (`GRP-213`).
+pub(crate) async fn upkeep_while_off(relay: Arc<Relay>) {
     let health = relay.osier.health("groups", "off");
     let elsewhere = relay.index.db().settings().gate.hosted_elsewhere();
     loop {
+        release_postponed(&relay);
         if !elsewhere.is_empty() {
             health.warn(
-                "relay.groups is off, so this node shows none of the groups that other nodes host, and \
-                 sends no `finish`; turn it on with the relay's key, or set listen_relay to \"off\"",
+                "relay.groups is off, so this node neither shows nor takes the events of the groups that \
+                 other nodes host, and EOSE does not say finish; copy relay.key from such a node, turn \
+                 relay.groups on and restart, or set listen_relay to \"off\"",
             );
         }
-        sleep(OFF_CHECK_INTERVAL).await;
+        sleep(UPKEEP_INTERVAL).await;
     }
 }
 
 /// Lists are dated in seconds, so they cannot be replaced more often.
 const UPKEEP_INTERVAL: Duration = Duration::from_secs(1);
-
-/// Groups arrive by sync, usually right after the node has joined.
-const OFF_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Events of a deleted group removed per upkeep, so that other groups are not held up.
 const PURGE_EVENTS: usize = 2_000;
