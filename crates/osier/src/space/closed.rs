@@ -56,7 +56,7 @@ pub struct RosterAccess {
 }
 
 impl Space {
-    /// Whether only the members in a [`Roster`] get its topics. See [`Osier::create_closed_space`].
+    /// Whether only the members in a [`Roster`] get its topics. See [`Osier::create_closed_space`](crate::Osier::create_closed_space).
     pub fn is_closed(&self) -> bool {
         self.control.is_closed()
     }
