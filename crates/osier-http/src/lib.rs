@@ -7,7 +7,7 @@
 //! | --- | --- |
 //! | `route` | the routing table and the handlers: **start here** |
 //! | `shared` | the handlers' state |
-//! | `extract`, `resolve`, `pasted`, `span` | what a request names and carries |
+//! | `extract`, `media_type`, `resolve`, `pasted`, `span` | what a request names and carries |
 //! | `visible` | entries without their retracted or deleted text |
 //! | `error`, [`advice`], `limit` | refusals, and what to do about them |
 
@@ -17,6 +17,7 @@ mod error;
 mod extract;
 mod finish;
 mod limit;
+mod media_type;
 mod pasted;
 mod resolve;
 mod route;
@@ -29,6 +30,7 @@ pub use self::{
     extract::{Body, NodeParam, Params, TopicParam},
     finish::finish_changes,
     limit::REQUEST_BYTES_MAX,
+    media_type::has_lines,
     route::{Routes, routes},
     shared::Shared,
     visible::{HiddenItems, NostrRemovals},

@@ -5,7 +5,7 @@ pub(crate) use osier_http::REQUEST_BYTES_MAX;
 /// Request size without a token, which need only fit a login code. Beyond it: status 413.
 pub(crate) const OPEN_REQUEST_BYTES_MAX: usize = 4096;
 
-/// A body up to this size is read before its route runs. A larger one is left to the route, which may stream it.
+/// A body up to this size is read before its route runs, unless it has lines. Any other is left to the route.
 pub(crate) const SMALL_BODY_BYTES_MAX: usize = 4096;
 
 /// Default number of open streams, each of which buffers a page. Beyond it: status 503.

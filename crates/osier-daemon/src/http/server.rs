@@ -12,7 +12,7 @@ use axum::{
 };
 use osier::Osier;
 use osier_api::RelayNumbers;
-use osier_http::NostrRemovals;
+use osier_http::{NostrRemovals, has_lines};
 use serde_json::Value;
 use tokio::{net::TcpListener, task::JoinSet, time::timeout};
 use tokio_util::sync::CancellationToken;
@@ -252,7 +252,9 @@ fn cors(origins: &Origins) -> CorsLayer {
 /// socket with unread bytes would reset the connection, and cut off a long response.
 async fn read_small_body(request: Request, next: Next) -> Result<Response, StatusCode> {
     let length = request.body().size_hint().exact();
-    if length.is_none_or(|length| length == 0 || length > limit::SMALL_BODY_BYTES_MAX as u64) {
+    let small = 1..=limit::SMALL_BODY_BYTES_MAX as u64;
+    let is_small = length.is_some_and(|length| small.contains(&length));
+    if !is_small || has_lines(&request) {
         return Ok(next.run(request).await);
     }
     let (head, body) = request.into_parts();

@@ -5,7 +5,7 @@ mod lines;
 use axum::{
     Json, RequestExt, body,
     extract::{FromRequest, Request, State},
-    http::{StatusCode, header},
+    http::StatusCode,
 };
 use bytes::Bytes;
 use osier::{CausalMark, Order, Place, TimeMark, Topic};
@@ -18,6 +18,7 @@ use crate::{
     error::{ApiError, ApiResult, invalid},
     extract::{Body, Params, TopicParam},
     limit,
+    media_type::{content_type, has_lines},
     shared::Shared,
     visible::{self, Hide},
 };
@@ -224,8 +225,10 @@ enum Content {
 
 impl Content {
     async fn of(request: Request) -> ApiResult<Self> {
+        if has_lines(&request) {
+            return Ok(Self::Lines(request.into_limited_body()));
+        }
         match content_type(&request).as_str() {
-            "application/x-ndjson" | "text/plain" => Ok(Self::Lines(request.into_limited_body())),
             "application/octet-stream" => {
                 let body = Bytes::from_request(request, &()).await;
                 let body = body.map_err(|rejection| {
@@ -254,17 +257,4 @@ impl Content {
             entries @ Self::Entries(..) => Ok(entries),
         }
     }
-}
-
-/// The media type without its parameters, in lower case.
-fn content_type(request: &Request) -> String {
-    let value = request.headers().get(header::CONTENT_TYPE);
-    let text = value
-        .and_then(|value| value.to_str().ok())
-        .unwrap_or_default();
-    text.split(';')
-        .next()
-        .unwrap_or_default()
-        .trim()
-        .to_lowercase()
 }

@@ -336,9 +336,14 @@ async fn a_request_that_never_ends_does_not_keep_the_node_from_stopping() {
     let mut client = std::net::TcpStream::connect(address).unwrap();
     std::io::Write::write_all(&mut client, head.as_bytes()).unwrap();
     // Its first line is there, so it is being served.
-    while topic.info().await.unwrap().entries == 0 {
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    let first_line = async {
+        while topic.info().await.unwrap().entries == 0 {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    };
+    timeout(Duration::from_secs(30), first_line)
+        .await
+        .expect("a line is written before the rest of its body arrives");
     let begun = std::time::Instant::now();
     rig.stop().await;
     assert!(begun.elapsed() < Duration::from_secs(2 * limit::SHUTDOWN_GRACE_S));
