@@ -94,6 +94,7 @@ impl TopicCopy {
     }
 
     /// Deletes every object of a topic that has entries. The head goes first, so that nothing lists a missing one.
+    #[cfg(feature = "service")]
     pub(crate) async fn delete(&self) -> Result<()> {
         for directory in [
             self.bucket.clone(),

@@ -60,6 +60,7 @@ impl Log {
         }
     }
 
+    #[cfg(feature = "service")]
     #[must_use]
     pub(crate) fn with_keeper(self, keeper: Arc<Keeper>) -> Self {
         Self {
