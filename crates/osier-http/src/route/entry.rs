@@ -228,22 +228,18 @@ impl Content {
         if has_lines(&request) {
             return Ok(Self::Lines(request.into_limited_body()));
         }
-        match content_type(&request).as_str() {
-            "application/octet-stream" => {
-                let body = Bytes::from_request(request, &()).await;
-                let body = body.map_err(|rejection| {
-                    let hint = "an entry holds at most 1 MiB";
-                    ApiError::new(rejection.status(), rejection.body_text(), hint)
-                })?;
-                Ok(Self::Entries(vec![body], None))
-            }
-            _ => {
-                let Body(Publish { entries, key }) = Body::from_request(request, &()).await?;
-                let entries = entries.into_iter().map(decode);
-                key.as_deref().map(check_key).transpose()?;
-                Ok(Self::Entries(entries.collect::<ApiResult<_>>()?, key))
-            }
+        if content_type(&request) == "application/octet-stream" {
+            let body = Bytes::from_request(request, &()).await;
+            let body = body.map_err(|rejection| {
+                let hint = "an entry holds at most 1 MiB";
+                ApiError::new(rejection.status(), rejection.body_text(), hint)
+            })?;
+            return Ok(Self::Entries(vec![body], None));
         }
+        let Body(Publish { entries, key }) = Body::from_request(request, &()).await?;
+        let entries = entries.into_iter().map(decode);
+        key.as_deref().map(check_key).transpose()?;
+        Ok(Self::Entries(entries.collect::<ApiResult<_>>()?, key))
     }
 
     async fn buffered(self) -> ApiResult<Self> {
