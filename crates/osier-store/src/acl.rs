@@ -37,7 +37,7 @@ use crate::{
     },
     error::Result,
     retraction,
-    schema::{TableSet, Transaction, key, key::TopicNo, table::Scan},
+    schema::{TableSet, Transaction, key, key::TopicNo, row::HeadRow, table::Scan},
 };
 
 /// The owner of a granted topic, or `None` for an open one. The ticket is authoritative because the
@@ -288,7 +288,13 @@ impl<'b> AclDecision<'b> {
             access.last_withheld = access.last_withheld.max((seq.get(), hash));
         }
 
-        let dropped_seq = head.map_or(0, |head| head.dropped_seq);
+        let mut dropped_seq = head.as_ref().map_or(0, |head| head.dropped_seq);
+        // The removal forgets what was pruned beyond the remaining chain, so retention would not reject that any more.
+        if let Some(head) = &head
+            && let Some(removed) = self.revoked.get(&id)
+        {
+            dropped_seq = dropped_seq.min(last_seq_without(tables, no, head, removed)?);
+        }
         // After a wrong clock, the later part of a chain can be the one that is pruned. A batch that brings the cut may
         // also have entries that were taken before it.
         let is_vouched_for = self.is_closed && !batch.access_changed;
@@ -321,4 +327,21 @@ impl<'b> AclDecision<'b> {
         self.is_chain_partial.insert(id, access.is_chain_partial());
         access::write(topic.tables, no, &id, &access)
     }
+}
+
+/// The highest seq that an author has once these entries are gone, or 0.
+fn last_seq_without(
+    tables: &TableSet<impl Transaction>,
+    no: TopicNo,
+    head: &HeadRow,
+    removed: &[Lsn],
+) -> Result<u64> {
+    let removed: BTreeSet<&Lsn> = removed.iter().collect();
+    for row in tables.chain(no, head.number, 0..=u64::MAX)?.rev() {
+        let (seq, lsn) = row?;
+        if !removed.contains(&lsn) {
+            return Ok(seq.get());
+        }
+    }
+    Ok(0)
 }

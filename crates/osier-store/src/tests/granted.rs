@@ -247,6 +247,19 @@ fn a_replay_node_keeps_control_entries() {
     assert_eq!(joiner.control(topic()).unwrap().len(), 3);
 }
 
+#[test]
+fn a_pruned_entry_that_comes_back_with_its_revocation_stays_out() {
+    let store = granted(Retention::Newest { entries: 2 });
+    let mut owner = Owner::default();
+    let entries = chain(1, 40);
+    commit(&store, &[owner.grant(1)]);
+    commit(&store, &entries);
+    store.prune(topic(), u64::MAX / 2, None).unwrap();
+    assert_eq!(held(&store, &entries[..1]), [false]);
+    commit(&store, &[owner.revoke(1, None), entries[0].clone()]);
+    assert_eq!(held(&store, &entries), [false; 40]);
+}
+
 /// The oracle for the permitted entries.
 fn valid(all: &[Verified<Entry>]) -> Vec<Verified<Entry>> {
     let mut words: BTreeMap<NodeId, ((Seq, EntryHash), osier_core::WriteAccess)> = BTreeMap::new();
