@@ -145,7 +145,10 @@ fn a_restored_server_does_not_hand_over_while_a_member_has_what_it_has_lost() {
     wait_until("both archives have it", || {
         has(&server, "early") && has(&second, "early")
     });
-    second.until_state(TOPIC, is_complete);
+    // An archive that has never had the whole space refuses a move for that reason instead.
+    for topic in ["club", TOPIC] {
+        second.until_state(topic, is_complete);
+    }
     let [owner, second] = [owner, second].map(Node::stop);
     let mut away = None;
     let server = restored(server, |server| {
