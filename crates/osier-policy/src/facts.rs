@@ -30,6 +30,8 @@ pub struct ProviderFacts<P> {
     pub account: Account,
     /// Whether one of its stores went out of reach while no archive was watching. An account that is ahead does not show that.
     pub has_open_store: bool,
+    /// Whether it has a store that is out of reach, and for which no other answers.
+    pub has_absent_store: bool,
     /// Known from an earlier run and not compared since, so it may have new entries.
     pub may_be_ahead: bool,
 }
@@ -41,6 +43,11 @@ impl<P> ProviderFacts<P> {
             Outcome::Drained(proof) if self.connected => Some(proof),
             _ => None,
         }
+    }
+
+    /// Whether it is listed as away even when drained (`POL-207`). Its word then outvotes no announcement.
+    pub(crate) fn has_more_elsewhere(&self) -> bool {
+        self.has_absent_store || self.account == Account::Ahead
     }
 }
 

@@ -61,7 +61,7 @@ pub fn unseen<P: Proof>(rule: Rule, facts: &Facts<P>) -> Vec<NodeId> {
         .any(|candidate| candidate.coverage() == Some(Coverage::Complete));
     let votes = candidates.iter().filter(|candidate| {
         rule.counts(candidate.standing.role)
-            && candidate.provider.account != Account::Ahead
+            && !candidate.provider.has_more_elsewhere()
             && candidate.proof().map(Proof::state) == Some(facts.me.state)
     });
     // The 1 is this node, which is not among the candidates.

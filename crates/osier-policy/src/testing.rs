@@ -117,6 +117,7 @@ pub(crate) const fn provider(rank: u16, role: Role, outcome: TestOutcome) -> Tes
         ask_after: None,
         account: Account::Settled,
         has_open_store: false,
+        has_absent_store: false,
         may_be_ahead: false,
     }
 }

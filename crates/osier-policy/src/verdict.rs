@@ -185,10 +185,11 @@ fn is_contradicted<P: Proof>(
     let agreeing = candidates.iter().filter(|candidate| {
         rule.counts(candidate.standing.role) && candidate.proof().map(Proof::state) == state
     });
-    // No archive votes against its own announcement. An intact archive here can take the place of one that would.
+    // No archive votes against its own announcement, or for a store that it has lost. An intact archive here can take the
+    // place of one that would.
     let disputed = agreeing
         .clone()
-        .filter(|candidate| candidate.provider.account == Account::Ahead)
+        .filter(|candidate| candidate.provider.has_more_elsewhere())
         .count();
     let stands_in = facts.me.has_everything && Some(facts.me.state) == state;
     let votes = agreeing.count() - disputed.saturating_sub(usize::from(stands_in));

@@ -36,10 +36,10 @@ impl Drained {
     /// `before` is the local state when the session began.
     pub(crate) fn note_comparison(&mut self, before: StateHash) {
         let evidence = &self.evidence;
-        // Two nodes that have pruned can hold the same entries, and take different ones for tips.
+        // Two nodes that have pruned can hold the same entries, and take different ones for tips. A tip may even be sent
+        // again (`SES-209`), which is no difference if the local state stays.
         let is_level = matches!(evidence.mode(), Mode::Ranges | Mode::Heads)
             && evidence.surplus() == 0
-            && evidence.received() == 0
             && evidence.own_state() == before;
         self.level_with = is_level.then_some(before);
     }

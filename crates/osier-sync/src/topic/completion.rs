@@ -183,6 +183,7 @@ impl Completion {
                 ask_after: peer.retry_at(),
                 account: self.history.account(base, *node),
                 has_open_store: self.history.ledger().has_open_store(*node),
+                has_absent_store: self.history.ledger().has_absent_store(*node),
                 may_be_ahead: peer.may_be_ahead(),
             };
             (*node, facts)

@@ -241,6 +241,22 @@ fn an_archive_does_not_outvote_its_own_announcement() {
     assert_eq!(said(&verdict(Rule::StrictMajority, &facts)), None);
 }
 
+/// `POL-206`.
+#[test]
+fn an_archive_with_an_absent_store_outvotes_nobody() {
+    let rolled_back = TestProvider {
+        has_absent_store: true,
+        ..trusted(drained(COMPLETE, 1))
+    };
+    let mut facts = facts([
+        (node(1), trusted(drained(COMPLETE, 1))),
+        (node(2), rolled_back),
+    ]);
+    assert!(said(&verdict(Rule::StrictMajority, &facts)).is_some());
+    facts.providers.insert(node(3), away(Account::Ahead));
+    assert_eq!(said(&verdict(Rule::StrictMajority, &facts)), None);
+}
+
 #[test]
 fn a_new_store_does_not_stand_in_for_an_unseen_one() {
     for wiped in [trusted(incomplete(1)), ahead(outdated(1))] {

@@ -316,6 +316,7 @@ fn timeline_facts(
             outcome,
             ask_after: None,
             has_open_store: ledger.has_open_store(node),
+            has_absent_store: ledger.has_absent_store(node),
             may_be_ahead: false,
         };
         (node, facts)
