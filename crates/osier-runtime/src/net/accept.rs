@@ -188,14 +188,17 @@ pub(crate) struct ConnectionPermit {
 }
 
 impl Admission {
-    /// A first packet's address can be spoofed, so unvalidated ones get only part of each limit.
+    /// A first packet's IP address can be spoofed, so unvalidated ones get only part of each limit.
+    ///
+    /// A relay has authenticated the sender, and a QUIC retry would only add a risk. noq draws its connection id from 24 bits
+    /// without looking for a collision, which loses about one dial in 400 for each thousand open connections.
     fn admit(&self, origin: Origin, is_verified: bool) -> AdmissionDecision {
         let mut counts = self.counts.lock();
         let of_origin = counts.by_origin.get(&origin).copied().unwrap_or_default();
         let is_over = |share: usize| {
             counts.all >= CONNECTIONS_ACCEPTED_MAX / share || of_origin >= origin.max() / share
         };
-        if !is_verified && is_over(UNVERIFIED_SHARE) {
+        if !is_verified && origin != Origin::Relay && is_over(UNVERIFIED_SHARE) {
             return AdmissionDecision::Verify;
         }
         if is_over(1) {
@@ -297,6 +300,16 @@ mod tests {
         }
         assert!(permits.len() < CONNECTIONS_PER_ADDRESS_MAX);
         assert!(admit(&admission, peer).is_some());
+    }
+
+    #[test]
+    fn a_relayed_peer_is_never_sent_a_retry() {
+        let admission = Admission::default();
+        let mut permits = Vec::new();
+        while let AdmissionDecision::Admit(permit) = admission.admit(Origin::Relay, false) {
+            permits.push(permit);
+        }
+        assert_eq!(permits.len(), CONNECTIONS_RELAYED_MAX);
     }
 
     #[test]
