@@ -120,7 +120,7 @@ pub struct Refresh {
     pub bounds: Vec<Timestamp>,
     /// One for the cached control entries, then one for the other entries of each range.
     pub digests: Vec<Digest>,
-    /// The client's last own entry.
+    /// The client's last own entry that is not pending.
     pub own_last: Option<Seq>,
     /// Cached entries that lack text.
     pub wanted: Vec<EntryHash>,

@@ -35,6 +35,8 @@ pub(super) struct Inventory {
     kept_pending: Vec<Head>,
     /// The rest of the history, as of the last refresh.
     uncached: Option<SetSum>,
+    /// The end of the own chain, whether it is pending or not.
+    pub(super) own_last: Option<Seq>,
     pub(super) request: Refresh,
 }
 
@@ -86,12 +88,15 @@ impl Inventory {
         let bounds = bounds(&compared);
         let wanted = view.missing_text_after(Lsn::START, TEXT_WANTED_MAX)?;
         let own = held.iter().filter(|listed| listed.author == me);
+        let own_last = own.map(|listed| listed.seq).max();
+        // After a rollback, the provider has other entries in the places of pending ones. It sends the last of those (`VAL-18`).
+        let last_archived = Seq::new(order.outbox.get() - 1);
         let request = Refresh {
             goal,
             floor,
             digests: sums(&compared, &bounds).iter().map(Digest::of).collect(),
             bounds,
-            own_last: own.map(|listed| listed.seq).max(),
+            own_last: own_last.min(last_archived),
             wanted: wanted.into_iter().map(|(_, hash)| hash).collect(),
         };
         Ok(Self {
@@ -101,6 +106,7 @@ impl Inventory {
             kept_pending: view.quarantined_chain(&me, order.outbox)?,
             order,
             uncached: view.omitted()?.uncached,
+            own_last,
             request,
         })
     }
@@ -115,7 +121,7 @@ impl Inventory {
         let sent: BTreeSet<EntryHash> = received.iter().map(|entry| entry.hash()).collect();
         let own_sent = received.iter().filter(|entry| entry.signer() == self.me);
         let own_last = own_sent.map(|entry| entry.header().seq()).max();
-        let own_last = own_last.max(self.request.own_last);
+        let own_last = own_last.max(self.own_last);
         // Positions up to the marker's count as archived, which would include later writes (`LGT-9`).
         if marker.own_last > own_last {
             return None;

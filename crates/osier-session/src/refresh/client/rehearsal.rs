@@ -110,7 +110,7 @@ impl RefreshClient {
             cached: None,
             differing: 0,
             entries: 0,
-            own_last: request.own_last,
+            own_last: inventory.own_last,
         };
         compare(&*self.view, request, &mut marker)?;
         // A provider may have erased an own entry below the floor without a change of its log.

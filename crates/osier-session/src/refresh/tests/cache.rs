@@ -199,11 +199,21 @@ fn a_retracted_value_travels_for_its_label() {
     assert_eq!(case.run().result().entries, served);
 }
 
+/// `LGT-5`, `VAL-18`.
+#[test]
+fn a_client_that_was_rolled_back_gets_the_end_of_its_other_branch() {
+    let forgotten = written(CLIENT, [10]);
+    let pending = written(CLIENT, [200, 201]);
+    let case = Case::new(Some(100), &pending, &[&forgotten[..], &theirs()].concat());
+    assert!(case.run().result().entries.contains(&forgotten[0]));
+}
+
 /// `LGT-6`, `LGT-9`.
 #[test]
 fn the_last_own_entry_needs_watching_only_below_the_floor() {
     let (own, theirs) = (written(CLIENT, [130]), theirs());
-    let case = Case::new(Some(120), &own, &own);
+    let mut case = Case::new(Some(120), &own, &own);
+    case.order.outbox = seq(2);
     case.pair.provider.drop_text(&own[0]);
     assert_eq!(case.run().evidence().received(), 0);
     assert!(!case.run().result().has_leftovers);

@@ -123,7 +123,8 @@ fn a_window_keeps_an_own_edit_whose_receipt_comes_before_its_proof() {
 #[test]
 fn a_value_that_is_set_offline_after_a_rollback_counts() {
     for member in [NodeSpec::light(100), NodeSpec::peer()] {
-        for talk in [0, 300] {
+        // The offline messages make the new branch the longer one.
+        for (talk, offline) in [(0, 0), (300, 0), (300, 10)] {
             let mut world = with_values(vec![NodeSpec::archive(), member.clone()], None);
             start_all(&mut world);
             write(&mut world, LIGHT, 1);
@@ -139,6 +140,7 @@ fn a_value_that_is_set_offline_after_a_rollback_counts() {
             world.roll_back(LIGHT);
             world.start(LIGHT);
             world.set_value((LIGHT, 0), None, "name", Some("new"));
+            write(&mut world, LIGHT, offline);
             world.run_for(SEC);
             world.stop(LIGHT);
             start_all(&mut world);
@@ -150,7 +152,7 @@ fn a_value_that_is_set_offline_after_a_rollback_counts() {
                 assert_eq!(
                     (shown.unproven, texts(&shown.values)),
                     (None, vec!["new"]),
-                    "{talk}"
+                    "{talk}, {offline}"
                 );
             }
         }
