@@ -1,4 +1,4 @@
-// The parts of the page that several files use. Content only ever goes into `textContent`.
+// The parts of the page that several files use. Content is never parsed as HTML.
 
 /**
  * @template {Element} T

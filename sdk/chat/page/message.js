@@ -3,6 +3,7 @@
 import { find, showProblem } from "./dom.js";
 import { askToRemove } from "./members.js";
 import { showAuthor } from "./names.js";
+import { showText } from "./text.js";
 
 /** @import { TimelineMessage, TopicHandle } from "osier-client" */
 /** @import { Conversation } from "./app.js" */
@@ -35,7 +36,7 @@ export function createRow(conversation, message) {
   const isDate = !Number.isNaN(date.getTime());
   find(".day", HTMLElement, row).textContent = isDate ? DAY.format(date) : "Unknown date";
   find("time", HTMLElement, row).textContent = isDate ? TIME.format(date) : "";
-  find(".text", HTMLElement, row).textContent = text ?? whyAbsent(message);
+  showText(find(".text", HTMLElement, row), text ?? whyAbsent(message));
   find(".edited", HTMLElement, row).hidden = !edit;
   const isUndelivered = undelivered || edit?.undelivered;
   find(".pending", HTMLElement, row).hidden = isUndelivered || !(pending || edit?.pending);
