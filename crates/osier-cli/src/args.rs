@@ -216,7 +216,7 @@ pub(crate) enum Command {
     Compact,
     /// Apply changed settings to the running node, and name those that need a restart
     Reload,
-    /// List, add, remove and invite members of the relay (NIP-43)
+    /// Manage the Nostr relay's members (NIP-43); for a space's, see `space`
     #[command(subcommand)]
     Member(MemberCommand),
     /// Show or move the node that decides changes to the relay's groups (NIP-29)
