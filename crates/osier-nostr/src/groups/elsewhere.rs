@@ -1,13 +1,14 @@
-//! Groups that other nodes host, as a node with groups off knows them (`GRP-213`).
+//! Whether other nodes host groups, as a node with groups off knows it (`GRP-213`).
 //!
-//! Such a node does not apply their rules, so it neither shows nor takes their events.
+//! Such a node does not apply their rules. So it treats every group as the others treat an unknown one, which may be
+//! private: it neither shows nor takes its events.
 
-use std::{
-    collections::BTreeSet,
-    sync::{Arc, PoisonError, RwLock, RwLockReadGuard},
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
 };
 
-use super::{is_any_record, kind, read::named_groups, reposted_groups};
+use super::{is_any_record, is_group_event, reposted_groups};
 use crate::{
     event::Event,
     filter::Filter,
@@ -16,68 +17,62 @@ use crate::{
 
 /// Clones share the state.
 #[derive(Debug, Clone, Default)]
-pub struct HostedElsewhere(Arc<RwLock<Recorded>>);
+pub struct HostedElsewhere(Arc<Signs>);
 
 #[derive(Debug, Default)]
-struct Recorded {
-    /// Also set by a record that names no group, such as that of the deciding node.
-    is_any: bool,
-    groups: BTreeSet<Box<str>>,
+struct Signs {
+    has_record: AtomicBool,
+    may_lack_records: AtomicBool,
 }
 
 impl HostedElsewhere {
     /// Notes the event if it is a record. Any record counts, because they can arrive in any order.
     pub(crate) fn observe(&self, event: &Event) {
-        if !is_any_record(event) {
-            return;
+        if is_any_record(event) {
+            self.0.has_record.store(true, Ordering::SeqCst);
         }
-        let mut recorded = self.0.write().unwrap_or_else(PoisonError::into_inner);
-        recorded.is_any = true;
-        recorded.groups.extend(event.values("h").map(Box::from));
     }
 
-    pub fn is_empty(&self) -> bool {
-        !self.read().is_any
+    /// Set while having no record proves nothing, as during the first sync.
+    pub fn set_may_lack_records(&self, may_lack: bool) {
+        self.0.may_lack_records.store(may_lack, Ordering::SeqCst);
     }
 
-    /// Whether the filter could match an event of these groups (`NOS-61`).
+    pub fn is_known(&self) -> bool {
+        self.0.has_record.load(Ordering::SeqCst)
+    }
+
+    pub fn is_possible(&self) -> bool {
+        // Read first, since it is cleared only after the records have arrived.
+        self.0.may_lack_records.load(Ordering::SeqCst) || self.is_known()
+    }
+
+    /// Whether the filter could match an event that stays hidden (`NOS-61`). Any event can have an `h` tag.
     pub(crate) fn may_hide(&self, filter: &Filter) -> bool {
-        if self.is_empty() || filter.matches_nothing() {
-            return false;
-        }
-        named_groups(filter).is_none_or(|named| named.iter().any(|id| self.has(id)))
+        self.is_known() && !filter.matches_nothing()
     }
 
     pub(crate) fn hides(&self, event: &Event) -> bool {
-        self.is_named_by(event) || is_any_record(event) && !self.is_empty()
+        (is_group_event(event) || is_any_record(event)) && self.is_possible()
     }
 
     /// Refuses a client's event that only a node with groups on can judge.
     pub(crate) fn check_write(&self, event: &Event) -> Result<(), Reason> {
-        // It would hide the events of any group that it names.
+        // It would hide every event with an `h` tag.
         if is_any_record(event) {
             let sentence = "only a relay writes the records of groups";
             return Err(Reason::new(Prefix::Restricted, sentence));
         }
-        if self.is_named_by(event) || reposted_groups(event).iter().any(|id| self.has(id)) {
-            let sentence =
-                "this node of the relay has groups turned off; use one that hosts the group";
-            return Err(Reason::new(Prefix::Restricted, sentence));
+        if !self.is_possible() || !is_group_event(event) && reposted_groups(event).is_empty() {
+            return Ok(());
         }
-        Ok(())
-    }
-
-    pub(crate) fn is_named_by(&self, event: &Event) -> bool {
-        let is_list = kind::is_list(event.kind());
-        let mut named = event.values(if is_list { "d" } else { "h" });
-        named.any(|id| self.has(id))
-    }
-
-    fn has(&self, id: &str) -> bool {
-        self.read().groups.contains(id)
-    }
-
-    fn read(&self) -> RwLockReadGuard<'_, Recorded> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner)
+        Err(if self.is_known() {
+            let sentence = "this node of the relay has groups turned off; use one that has them on";
+            Reason::new(Prefix::Restricted, sentence)
+        } else {
+            let sentence = "this node lacks part of the history, and cannot tell whether the event belongs to a private \
+                            group; try again later, or use another node of the relay";
+            Reason::new(Prefix::Error, sentence)
+        })
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Gossip can deliver a message before the removal that preceded it. The message's entry then opens
 //! a hole in its topic, and nobody reads the message until that is filled. On a node with groups off, the
-//! missing entry may be the first record of the message's group (`GRP-213`).
+//! missing entry may be the first record (`GRP-213`).
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -572,15 +572,37 @@ fn with_groups_off_a_message_that_has_overtaken_its_records_is_not_shown() {
     let gate = Gate::default();
     let client = Viewer::new(gate.clone());
     let topic = osier_core::TopicId::from_bytes([1; 32]);
-    let [message, unrelated] =
-        ["g", "mls"].map(|id| testing::event(MEMBER, 1, 9, &[&["h", id]], ""));
-    let early = vec![message.id(), unrelated.id()];
-    gate.held_back().observe_commit(topic, early, 1);
-    assert!(!client.sees(&message) && !client.sees(&unrelated));
+    let message = testing::event(MEMBER, 1, 9, &[&["h", "g"]], "");
+    gate.held_back()
+        .observe_commit(topic, vec![message.id()], 1);
+    assert!(!client.sees(&message));
     assert!(client.checks_every_event() && gate.may_hide(&Filter::default()));
 
     let tags: Tags<'_> = &[&["d", "osier/group/x/metadata"], &["h", "g"]];
     gate.observe(&testing::event(RELAY, 1, 30_078, tags, ""));
     gate.held_back().observe_commit(topic, Vec::new(), 0);
-    assert!(!client.sees(&message) && client.sees(&unrelated));
+    assert!(!client.sees(&message));
+}
+
+/// GRP-213: an imported group's messages are older than its records.
+#[test]
+fn with_groups_off_an_h_tag_is_served_only_if_no_node_can_host_groups() {
+    let gate = Gate::default();
+    let client = Viewer::new(gate.clone());
+    let message = testing::event(MEMBER, 1, 9, &[&["h", "imported"]], "");
+    let repost = testing::event(MEMBER, 1, 16, &[], message.json());
+    let is_taken = || [&message, &repost].map(|event| gate.check_write(event).is_ok());
+
+    gate.hosted_elsewhere().set_may_lack_records(true);
+    assert!(!client.sees(&message) && client.checks_every_event());
+    assert_eq!(is_taken(), [false; 2]);
+
+    gate.hosted_elsewhere().set_may_lack_records(false);
+    assert!(client.sees(&message));
+    assert_eq!(is_taken(), [true; 2]);
+
+    let tags: Tags<'_> = &[&["d", "osier/group/x/metadata"], &["h", "another"]];
+    gate.observe(&testing::event(RELAY, 1, 30_078, tags, ""));
+    assert!(!client.sees(&message));
+    assert_eq!(is_taken(), [false; 2]);
 }

@@ -41,7 +41,7 @@ struct Withholding {
     /// Set while the node may lack records that hide events (`NOS-260`).
     lacks_records: Arc<AtomicBool>,
     held_back: HeldBack,
-    /// Empty while groups are on.
+    /// Unused while groups are on.
     elsewhere: HostedElsewhere,
 }
 
@@ -111,11 +111,11 @@ impl Gate {
         }
     }
 
-    /// Whether the event names a group that this relay hosts, on whichever node.
+    /// Whether the event names a group that this relay hosts. With groups off, any group may be one.
     pub fn is_in_hosted_group(&self, event: &Event) -> bool {
         match &self.groups {
             Some(groups) => groups.hosts(event),
-            None => self.hosted_elsewhere().is_named_by(event),
+            None => self.hosted_elsewhere().is_known() && groups::is_group_event(event),
         }
     }
 
@@ -283,7 +283,7 @@ impl Viewer {
         }
         // With groups on, the index lists their events as gated.
         let is_guarded = gate.groups().is_none() && !self.is_local;
-        is_guarded && !(gate.held_back().is_empty() && gate.hosted_elsewhere().is_empty())
+        is_guarded && (!gate.held_back().is_empty() || gate.hosted_elsewhere().is_possible())
     }
 
     /// Whether any gated event could be visible.

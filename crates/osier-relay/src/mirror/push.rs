@@ -21,7 +21,7 @@ impl Transfer<'_> {
         for ids in ids.chunks(limit::MIRROR_IN_FLIGHT_MAX) {
             let mut events = self.events(ids)?;
             let gate = &self.mirror.index.db().settings().gate;
-            if self.guards_groups && !gate.hosted_elsewhere().is_empty() {
+            if self.guards_groups && gate.hosted_elsewhere().is_possible() {
                 for event in events.extract_if(.., |event| groups::is_group_event(event)) {
                     self.report.reason(
                         event.id(),

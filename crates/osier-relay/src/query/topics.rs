@@ -10,8 +10,8 @@ use std::{
 };
 
 use osier::{
-    Coverage, Fault, Lsn, NodeId, Osier, Role, SyncEvent, Synced, Topic, TopicId, TopicPhase,
-    internal::Rest,
+    CompletionDetail, Coverage, Fault, Lsn, NodeId, Osier, Role, SyncEvent, Synced, Topic, TopicId,
+    TopicPhase, internal::Rest,
 };
 use osier_nostr::{groups::HeldBack, nip::nip17::Gate};
 use osier_nostr_db::EventIndex;
@@ -51,6 +51,8 @@ struct ServedTopic {
     /// Whether it prunes without a bucket, and so never fetches old records.
     skips_records: bool,
     is_recovering: bool,
+    /// Whether it has an archive, and has yet to sync for the first time.
+    is_new: bool,
 }
 
 impl ServedTopic {
@@ -207,12 +209,17 @@ impl Completion {
         }
     }
 
-    /// Changes the served topics, and tells the gate whether one of them may lack records (`NOS-260`).
+    /// Changes the served topics, and tells the gate whether one of them may lack records (`NOS-260`, `GRP-213`).
     fn edit(&self, edit: impl FnOnce(&mut BTreeMap<TopicId, ServedTopic>)) {
         let mut topics = self.topics.lock();
         edit(&mut topics);
-        self.gate
-            .set_lacks_records(topics.values().any(ServedTopic::may_lack_records));
+        let lacks_records = topics.values().any(ServedTopic::may_lack_records);
+        self.gate.set_lacks_records(lacks_records);
+        if self.gate.groups().is_none() {
+            let is_any_new = topics.values().any(|served| served.is_new);
+            let elsewhere = self.gate.hosted_elsewhere();
+            elsewhere.set_may_lack_records(lacks_records || is_any_new);
+        }
     }
 }
 
@@ -356,6 +363,7 @@ impl TopicWatcher {
             prunes: topic.role() == Role::Replay,
             skips_records: self.osier.store()?.omits_entries(id)?,
             is_recovering: false,
+            is_new: true,
         };
         // Listed as pending before the first await, so that it withholds `finish` from here on.
         self.completion.edit(|topics| _ = topics.insert(id, served));
@@ -364,12 +372,7 @@ impl TopicWatcher {
             return Ok(());
         };
         note_dangling(&self.held_back, id, &event);
-        update_completion(
-            &self.completion,
-            id,
-            &event,
-            events.completion().is_recovering,
-        );
+        update_completion(&self.completion, id, &event, events.completion());
         let before = self.fed.entry(id).or_default();
         if start == Start::Now {
             before.store(upto.get(), Ordering::SeqCst);
@@ -415,7 +418,7 @@ impl TopicWatcher {
                 };
                 feed_up_to(upto);
                 note_dangling(&held_back, id, &event);
-                update_completion(&completion, id, &event, events.completion().is_recovering);
+                update_completion(&completion, id, &event, events.completion());
             }
         });
         self.watched.insert(id, handle);
@@ -446,7 +449,7 @@ fn update_completion(
     completion: &Completion,
     topic: TopicId,
     event: &SyncEvent,
-    is_recovering: bool,
+    detail: &CompletionDetail,
 ) {
     let state = match event {
         SyncEvent::State(state) => TopicCompletion::of(state.phase, state.synced.as_ref()),
@@ -460,7 +463,20 @@ fn update_completion(
     completion.edit(|topics| {
         if let Some(served) = topics.get_mut(&topic) {
             served.state = state;
-            served.is_recovering = is_recovering;
+            served.is_recovering = detail.is_recovering;
+            served.is_new &= !ends_first_sync(event) && detail.complete_until.is_none();
         }
     });
+}
+
+/// A topic without an archive, such as a public one, has no sync to wait for.
+fn ends_first_sync(event: &SyncEvent) -> bool {
+    match event {
+        SyncEvent::State(state) => {
+            let mut trusted = state.providers.iter().filter(|provider| provider.trusted);
+            state.synced.is_some() || trusted.all(|provider| provider.role != Role::Archive)
+        }
+        SyncEvent::HistorySynced(_) => true,
+        _ => false,
+    }
 }

@@ -231,15 +231,6 @@ fn a_node_with_groups_off_shows_no_group_of_another_node() {
     let search = [("OSIER_RELAY_SEARCH", "true")];
     let plain = Node::start_with(beside(&host), &search);
     plain.until_status("lobby", is_complete);
-    let mut listener = Client::connect(&plain);
-    listener.req("live", &[json!({})]);
-
-    let secret = event(MEMBER, 9, &[]);
-    let note = testing::note(ADMIN, now(), "public");
-    create(&host, &[&["private"]]).publish_all([&secret, &note]);
-    let first = listener.expect("EVENT", "live");
-    assert_eq!(first[2]["id"], note.id().to_string());
-
     // Other protocols use the tag `h` too, and no client can have their events hidden.
     let unrelated = testing::event(STRANGER, now(), 445, &[&["h", "mls"]], "");
     let tags: &[&[&str]] = &[&["d", "osier/group/x/metadata"], &["h", "mls"]];
@@ -247,14 +238,26 @@ fn a_node_with_groups_off_shows_no_group_of_another_node() {
     let mut stranger = Client::connect(&plain);
     assert!(refusal(&mut stranger, &record).starts_with("restricted:"));
     stranger.publish_all([&unrelated]);
+    let stored = found(&mut stranger, &json!({}));
+    assert_eq!(stored, BTreeSet::from_iter(ids([&unrelated])));
+
+    let mut listener = Client::connect(&plain);
+    listener.req("live", &[json!({ "limit": 0 })]);
+    let secret = event(MEMBER, 9, &[]);
+    let note = testing::note(ADMIN, now(), "public");
+    create(&host, &[&["private"]]).publish_all([&secret, &note]);
+    let first = listener.expect("EVENT", "live");
+    assert_eq!(first[2]["id"], note.id().to_string());
+
     let repost = testing::event(MEMBER, now(), 16, &[], secret.json());
-    for unjudged in [repost, event(STRANGER, 9, &[])] {
+    let creation = testing::event(STRANGER, now(), 9007, &[&["h", "new"], &["private"]], "");
+    for unjudged in [repost, creation, event(STRANGER, 9, &[])] {
         assert!(refusal(&mut stranger, &unjudged).contains("has groups turned off"));
     }
 
     let shows_the_rest = |node: &Node| {
         let mut client = Client::connect(node);
-        let rest = BTreeSet::from_iter(ids([&note, &unrelated]));
+        let rest = BTreeSet::from_iter(ids([&note]));
         assert_eq!(found(&mut client, &json!({})), rest);
         for filter in [
             json!({ "ids": ids([&secret]) }),
@@ -274,4 +277,25 @@ fn a_node_with_groups_off_shows_no_group_of_another_node() {
     let counted = stranger.count(&[json!({ "search": "public" })]);
     assert_eq!(counted["approximate"], true);
     shows_the_rest(&Node::start_in(plain.stop()));
+}
+
+/// GRP-213.
+#[test]
+fn a_node_with_groups_off_takes_no_group_event_before_its_first_sync() {
+    let host = start(Folder::new());
+    host.until_status("lobby", is_complete);
+    let folder = beside(&host);
+    let stopped = host.stop();
+    let plain = Node::start_in(folder);
+    let message = event(MEMBER, 9, &[]);
+    let mut client = Client::connect(&plain);
+    assert!(refusal(&mut client, &message).contains("lacks part of the history"));
+    client.publish_all([&testing::note(MEMBER, now(), "public")]);
+
+    let _host = Node::start_in(stopped);
+    plain.until_status("lobby", is_complete);
+    wait_until("the relay knows that no node hosts groups", || {
+        client.count(&[json!({ "kinds": [1] })])["approximate"] != true
+    });
+    client.publish_all([&message]);
 }

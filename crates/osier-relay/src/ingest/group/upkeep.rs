@@ -156,10 +156,10 @@ pub(crate) async fn upkeep_while_off(relay: Arc<Relay>) {
     let elsewhere = relay.index.db().settings().gate.hosted_elsewhere();
     loop {
         release_postponed(&relay);
-        if !elsewhere.is_empty() {
+        if elsewhere.is_known() {
             health.warn(
-                "relay.groups is off, so this node neither shows nor takes the events of the groups that \
-                 other nodes host, and EOSE does not say finish; copy relay.key from such a node, turn \
+                "other nodes host groups and relay.groups is off here, so this node neither shows nor takes \
+                 events with an h tag, and EOSE does not say finish; copy relay.key from such a node, turn \
                  relay.groups on and restart, or set listen_relay to \"off\"",
             );
         }
