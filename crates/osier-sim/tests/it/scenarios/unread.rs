@@ -30,17 +30,17 @@ fn own_messages_stay_read_when_they_are_offloaded() {
     assert_eq!((shown.unproven, shown.unread.count), (None, 40));
 }
 
+/// The member has never reached the archive, or it would have a saved screen.
 #[test]
 fn the_mark_of_an_empty_screen_without_an_archive_proves_no_count() {
-    let mut world = running(&[NodeSpec::light(10)], |_| {});
+    let mut world = world(vec![NodeSpec::archive(), NodeSpec::light(10)]);
+    world.start(SERVER);
     write(&mut world, SERVER, 20);
-    world.publish_large(SERVER, 0, 1, 700_000);
-    world.run_for(30 * SEC);
     world.stop(SERVER);
-    world.stop(MEMBER);
     world.start(MEMBER);
     let window = world.open_timeline(MEMBER, 0, None, 50);
     world.run_for(30 * SEC);
+    assert!(world.screen(window).messages.is_empty());
     let mark = world.screen(window).read_mark;
     world.start(SERVER);
     world.run_for(30 * SEC);
