@@ -1,6 +1,6 @@
 //! Closed spaces, with one process for each node (`specs/23-closed-spaces.md`).
 
-use std::{thread::sleep, time::Duration};
+use std::{io::Write, process::Stdio, thread::sleep, time::Duration};
 
 use osier_nostr::testing;
 use serde_json::{Value, json};
@@ -9,7 +9,7 @@ use crate::support::{
     client::Client,
     fails, files_have, json as json_of,
     node::{Folder, Node, arg, is_complete},
-    run, wait_until,
+    osier, run, wait_until,
 };
 
 /// How long a node that must not get a message is given to get it.
@@ -101,6 +101,32 @@ fn only_an_open_invite_admits() {
         "{error}"
     );
     assert!(!has(&stranger, "first"));
+}
+
+#[test]
+fn an_invite_to_close_can_come_from_standard_input() {
+    let club = Club::found();
+    let invite = invite_of(&club.owner);
+    let mut command = osier(&club.owner.data())
+        .args(["space", "close-invite", "club", "-"])
+        .stdin(Stdio::piped())
+        .stdout(Stdio::null())
+        .spawn()
+        .unwrap();
+    writeln!(command.stdin.take().unwrap(), "{invite}").unwrap();
+    assert!(command.wait().unwrap().success());
+    assert_eq!(roster(&club.owner)["invites"], json!([]));
+}
+
+#[test]
+fn the_status_does_not_call_a_private_topic_open() {
+    let club = Club::found();
+    club.owner
+        .ok(&["space", "topic", "club", "staff", "--private"]);
+    for args in [&["status", "staff"][..], &["topic", "ls"]] {
+        let printed = club.owner.ok(args);
+        assert!(printed.contains("by roster"), "{printed}");
+    }
 }
 
 /// CLO-6, CLO-7. The device sleeps through its removal with its connections open, and later starts from a copy that

@@ -131,6 +131,9 @@ fn a_light_member_learns_of_its_grant_and_its_revocation() {
     member.until_state("closed", |state| state["may_write"] == false);
     assert_eq!(member.state("closed")["status"]["pending"], 1);
     member.until_state("closed", |state| state["status"]["undelivered"] == 1);
+    let status = &member.state("closed")["status"];
+    let details = status["details"].as_str().unwrap();
+    assert!(details.contains("lost write access"), "{status}");
     owner.ok(&["grant", "closed", &id, "--role", "writer"]);
     member.until_state("closed", |state| state["status"]["pending"] == 0);
     member.ok(&["check"]);

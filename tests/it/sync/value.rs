@@ -383,6 +383,27 @@ fn a_change_of_role_makes_no_message_unread() {
     assert_eq!(unread()["count"], 0);
 }
 
+/// The absent archive may have taken messages that the count lacks.
+#[test]
+fn an_unread_count_names_the_archive_that_is_away() {
+    let owner = Node::start();
+    let archive = Node::joined(&Program::present(), &owner.new_topic(TOPIC), "archive");
+    owner.ok(&["grant", TOPIC, &archive.id(), "--role", "archive"]);
+    publish(&owner, "unread");
+    let light = Node::joined(&Program::present(), &owner.ticket(TOPIC), "light");
+    archive.until_state(TOPIC, |state| is_complete(state) && state["entries"] == 2);
+    light.until_state(TOPIC, |state| is_complete(state) && state["entries"] == 2);
+    let id = archive.id();
+    archive.stop();
+    wait_until("a page names it", || {
+        get(&light, "messages")["status"]["away"][0]["node"] == id
+    });
+    wait_until("a count names it", || {
+        let unread = get(&light, "unread");
+        unread["count"] == 1 && unread["away"][0]["node"] == id
+    });
+}
+
 /// `VAL-14`. The page leaves values out, and has retracted ones.
 #[test]
 #[ignore = "needs a release"]

@@ -87,4 +87,12 @@ mod tests {
         );
         assert!(said.ends_with("Away now: aabbccdd."), "{said}");
     }
+
+    /// The holder of a token chooses the name, and the server's operator reads it.
+    #[test]
+    fn a_name_sends_no_escape_to_the_terminal() {
+        let topic = json!({ "name": "photos\u{1b}[2J" });
+        let said = consequence(&crate::tests::response(&topic));
+        assert!(!said.contains('\u{1b}'), "{said:?}");
+    }
 }
