@@ -179,6 +179,17 @@ test("a closed topic offers no ticket and no grant, but leads to the invites", a
   assert.doesNotMatch(await page.locator("#detail").innerText(), /grant|ticket/i);
 });
 
+test("an owner with a server is not called a member", async (t) => {
+  const [server, owner] = await Promise.all([Node.start(t), Node.start(t)]);
+  const { token } = await server.api("POST", "/v1/server-tokens", {});
+  const { id } = await owner.api("POST", "/v1/spaces", { name: NAME, closed: true, server: token });
+  await owner.api("POST", `/v1/spaces/${id}/topics`, { name: "general" });
+  const page = await logIn(t, browser, owner);
+  await openTopic(page, "general");
+  const role = page.locator("dt", { hasText: "this node's role" }).locator("+ dd");
+  assert.equal(await role.textContent(), "peer");
+});
+
 test("a halted space says why, and offers only what can end the halt", async (t) => {
   const { owner, path } = await found(t);
   const real = await owner.api("GET", `${path}/roster`);

@@ -459,6 +459,39 @@ test("the chat on a phone", LIMIT, async (t) => {
   });
 });
 
+test("the chat takes nothing for granted", LIMIT, async (t) => {
+  const { node } = await Archive.of(t, 0);
+  const club = await node.createSpace("club", { closed: true });
+  const general = await club.createTopic("general");
+  await club.createTopic("ideas");
+  await general.publish("read");
+  const page = await openChat(await visitor(t), `${site.origin}/#${await club.invite()}`);
+
+  await t.test("what a hidden tab has shown stays unread", async () => {
+    await untilLast(page, "read");
+    await page.getByRole("button", { name: "ideas" }).click();
+    await page.locator("nav .unread").waitFor({ state: "detached" });
+    await page.getByRole("button", { name: "general" }).click();
+    await untilLast(page, "read");
+    await untilStatus(page, "proven");
+
+    // Playwright keeps every tab visible.
+    await page.evaluate(() => Object.defineProperty(document, "hidden", { value: true }));
+    for (const text of ["one", "two", "three"]) await general.publish(text);
+    await untilLast(page, "three");
+    await untilStatus(page, "proven");
+    await page.getByRole("button", { name: "ideas" }).click();
+    await untilStatus(page, "proven");
+    await page.reload();
+    await page.locator('nav [data-unread="3"]', { hasText: "general" }).waitFor();
+  });
+
+  await t.test("another member's device link is refused in a browser's terms", async () => {
+    const link = `${site.origin}/#${await club.deviceLink()}`;
+    await assertRefused(page, link, /another member.* a browser without this site's data/);
+  });
+});
+
 /** Opens a button's dialog again, and looks at what a finger would hit in that moment. */
 function takesTapAtOnce(button) {
   return button.evaluate((element) => {

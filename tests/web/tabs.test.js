@@ -117,6 +117,24 @@ test("a newer tab takes the node over, and the older ones go on", LIMIT, async (
   assert.equal(states.filter((state) => state === "running").length, 1, "it has led all the time");
 });
 
+test("a tab opens while one of an earlier release keeps failing", LIMIT, async (t) => {
+  const browser = await visitor(t);
+  const older = await blankTab(browser);
+  // Release 0.2.0 says this each time that it tries a store with a closed space.
+  await older.evaluate(() => {
+    const lobby = new BroadcastChannel("osier-default");
+    const failure = { code: "crashed", what: "use a newer osier" };
+    lobby.onmessage = ({ data }) => {
+      if (data.type !== "who") return;
+      lobby.postMessage({ type: "failed", worker: "older", failure, wasRunning: false });
+    };
+    globalThis.lobby = lobby;
+  });
+  const newer = await blankTab(browser);
+  const { code, message } = await newer.evaluate(() => app.outcome(app.open()));
+  assert.equal(code, "ok", message);
+});
+
 test("tabs share one node, and another name is another node", LIMIT, async (t) => {
   const { web, browser, leader, other } = await twoTabs(t);
   const id = await leader.evaluate(() => app.node.id);

@@ -123,6 +123,27 @@ test("admins manage invites and topics, and members their devices", LIMIT, async
   await assert.rejects(onPhone.saveRecoveryLink(assert.fail), { code: "not_found" });
 });
 
+test("each stream of a space brings a rename to its list of topics", LIMIT, async (t) => {
+  const [node, laptop] = await Promise.all([start(t), start(t)]);
+  const club = await node.createSpace("club", { closed: true });
+  await club.createTopic("general");
+  const joined = await laptop.joinSpace(await club.invite());
+  const names = () => joined.topics().map(({ name }) => name);
+
+  const rosters = joined.followRoster();
+  await next(rosters, (event) => event.type === "roster");
+  await club.renameTopic("general", "square");
+  await next(rosters, (event) => event.type === "roster" && event.topics[0]?.name === "square");
+  assert.deepEqual(names(), ["square"]);
+  await rosters.return();
+
+  const events = joined.follow();
+  await next(events, (event) => event.type === "state");
+  await club.renameTopic("square", "hall");
+  await next(events, (event) => event.type === "state" && names()[0] === "hall");
+  await events.return();
+});
+
 test("a join at the start ends if the device was removed while it was off", LIMIT, async (t) => {
   const [node, laptop] = await Promise.all([start(t), start(t)]);
   const club = await node.createSpace("club", { closed: true });
