@@ -385,17 +385,6 @@ test("the chat on a phone", LIMIT, async (t) => {
     await page.locator("#thread", { hasText: "This message was retracted." }).waitFor();
   });
 
-  await t.test("only a web address becomes a link, and an avatar shows an initial", async () => {
-    const text = "see (https://example.com/a?b=1), not javascript:alert(1) or <b>this</b>";
-    await page.getByRole("button", { name: "Back to the channel" }).click();
-    await say(page, text);
-    await untilLast(page, text);
-    const links = last(page).locator(".text a");
-    assert.deepEqual(await links.allTextContents(), ["https://example.com/a?b=1"]);
-    assert.equal(await links.getAttribute("href"), "https://example.com/a?b=1");
-    assert.match(await last(page).locator(".avatar").textContent(), /^[A-Z]$/);
-  });
-
   await t.test("a private draft goes nowhere else when its channel is closed", async () => {
     const { id } = (await members()).find(({ role }) => role === "member");
     await club.createTopic("staff", { readers: [id] });
@@ -407,6 +396,16 @@ test("the chat on a phone", LIMIT, async (t) => {
     assert(await page.isDisabled("#text"));
     await page.getByRole("button", { name: "ideas" }).click();
     assert.equal(await page.inputValue("#text"), "");
+  });
+
+  await t.test("only a web address becomes a link, and an avatar shows an initial", async () => {
+    const text = "see (https://example.com/a?b=1), not javascript:alert(1) or <b>this</b>";
+    await say(page, text);
+    await untilLast(page, text);
+    const links = last(page).locator(".text a");
+    assert.deepEqual(await links.allTextContents(), ["https://example.com/a?b=1"]);
+    assert.equal(await links.getAttribute("href"), "https://example.com/a?b=1");
+    assert.match(await last(page).locator(".avatar").textContent(), /^[A-Z]$/);
   });
 
   await t.test("a copied recovery link brings the member back, and is in no address", async (t) => {
