@@ -119,9 +119,10 @@ impl Topic {
         random: &mut ChaCha20Rng,
     ) -> Self {
         let run = random.next_u64();
-        let base = Base::new(&mut setup, me, now, random);
+        let mut base = Base::new(&mut setup, me, now, random);
         let offers = Offers::new(setup.notes.has_set_aside, setup.has_unjudged);
         let history = History::new(&base, setup, run, is_evictable, now);
+        base.clock.recall_lags(history.ledger(), now.wall);
         Self {
             rewrites: Rewrites::new(&base, &history),
             completion: Completion::new(&base, history, now.at),

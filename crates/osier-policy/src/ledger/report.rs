@@ -132,7 +132,12 @@ impl Ledger {
         Some(&self.stores.latest(node)?.checkpoint)
     }
 
-    /// The same with its envelope.
+    /// How far the local clock is at least behind a node's, by that checkpoint.
+    pub fn clock_lag_ms(&self, node: NodeId, wall: Timestamp) -> Option<u64> {
+        Some(self.stores.latest(node)?.clock_lag_ms(wall))
+    }
+
+    /// That checkpoint with its envelope.
     pub fn latest_signed(&self, node: NodeId) -> Option<(&Signed<Checkpoint>, &Checkpoint)> {
         let latest = self.stores.latest(node)?;
         Some((latest.signed.as_ref()?, &latest.checkpoint))

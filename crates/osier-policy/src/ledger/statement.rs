@@ -32,6 +32,19 @@ impl Heard {
         }
     }
 
+    /// How far the local clock, which shows `wall`, is at least behind the signer's. It may have been set back since.
+    pub(super) fn clock_lag_ms(&self, wall: Timestamp) -> u64 {
+        // A time that a wrong clock has left behind is forgotten (`POL-42`).
+        let is_forgotten = self.at == Timestamp::default();
+        let at = if is_forgotten {
+            wall
+        } else {
+            self.at.min(wall)
+        };
+        let signed = self.checkpoint.time;
+        signed.as_millis().saturating_sub(at.as_millis())
+    }
+
     pub(super) fn key(&self) -> StoreKey {
         (self.node, self.checkpoint.store)
     }

@@ -4,9 +4,10 @@
 //! It owns the readings of the archives' clocks, and the times of the newest messages.
 //! A message is dated after every message that was seen, except those far in the future.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use osier_core::{Entry, Instant, Kind, NodeId, Timestamp, Verified};
+use osier_core::{Duration, Entry, Instant, Kind, NodeId, Timestamp, Verified};
+use osier_policy::Ledger;
 
 use crate::{
     context::Context,
@@ -21,6 +22,9 @@ use crate::{
 pub(crate) struct MessageClock {
     /// What each archive's clock showed, and when.
     readings: Vec<(NodeId, Timestamp, Instant)>,
+    /// How far this node's clock is behind each archive's, as last known. It stands in for the readings after a start or a
+    /// suspension. A lead is not kept, since an old checkpoint looks the same.
+    known_lags_ms: BTreeMap<NodeId, u64>,
     /// The time of the newest message of another author, and of the nearest ones in the future.
     seen: BTreeSet<Timestamp>,
     /// The time of this node's last message.
@@ -34,6 +38,24 @@ impl MessageClock {
             seen: newest.into_iter().collect(),
             ..Self::default()
         }
+    }
+
+    /// Takes what the stored checkpoints say of the archives' clocks.
+    pub(super) fn recall_lags(&mut self, ledger: &Ledger, wall: Timestamp) {
+        for signer in ledger.signers() {
+            let lag_ms = ledger.clock_lag_ms(signer, wall);
+            self.known_lags_ms.extend(lag_ms.map(|ms| (signer, ms)));
+        }
+    }
+
+    /// The slowest archive decides, so that one wrong clock among them changes nothing.
+    pub(super) fn known_lag(&self, authority: &Authority, me: NodeId) -> Duration {
+        let known = self.known_lags_ms.iter();
+        let of_archives = known.filter(|(node, _)| authority.is_archive(**node));
+        let lag_ms = of_archives.map(|(_, lag_ms)| *lag_ms).min().unwrap_or(0);
+        let lead_ms = 0_i64.saturating_sub_unsigned(lag_ms);
+        let counts = is_noticeable(lead_ms) && can_correct(authority, lead_ms, me);
+        Duration::from_millis(if counts { lag_ms } else { 0 })
     }
 
     /// `agreed` is the time by the archives' clocks.
@@ -91,15 +113,27 @@ impl MessageClock {
     }
 
     /// `time` is that of a checkpoint which the archive has signed since `asked`.
-    pub(super) fn read(&mut self, archive: NodeId, time: Timestamp, asked: Instant, now: Instant) {
-        if now.since(asked) <= CLOCK_READING_TAKES_MAX {
+    pub(super) fn read(
+        &mut self,
+        archive: NodeId,
+        time: Timestamp,
+        asked: Instant,
+        cx: &Context<'_>,
+    ) {
+        if cx.now.since(asked) <= CLOCK_READING_TAKES_MAX {
             self.readings.retain(|(read, ..)| *read != archive);
-            self.readings.push((archive, time, now));
+            self.readings.push((archive, time, cx.now));
+            let lag_ms = time.as_millis().saturating_sub(cx.wall.as_millis());
+            self.known_lags_ms.insert(archive, lag_ms);
         }
     }
 
     /// This node's time, corrected by the archives' if it may be.
     fn agreed_time(&self, authority: &Authority, cx: &Context<'_>) -> Timestamp {
+        if self.readings.is_empty() {
+            let lag_ms = self.known_lag(authority, cx.me).as_millis();
+            return Timestamp::from_millis(cx.wall.as_millis().saturating_add(lag_ms));
+        }
         let lead_ms = self.clock_lead_ms(authority, cx.now, cx.wall);
         if can_correct(authority, lead_ms, cx.me) {
             shifted(cx.wall, -lead_ms)
@@ -132,9 +166,8 @@ impl MessageClock {
         let nearest = leads_ms
             .into_iter()
             .min_by_key(|lead_ms| lead_ms.unsigned_abs());
-        // Half the tolerance, so that two members who are left uncorrected stay within it.
         nearest
-            .filter(|lead_ms| lead_ms.unsigned_abs() > TIMELINE_CLOCK_TOLERANCE.as_millis() / 2)
+            .filter(|lead_ms| is_noticeable(*lead_ms))
             .unwrap_or(0)
     }
 
@@ -146,6 +179,11 @@ impl MessageClock {
     pub(super) fn assert_invariants(&self) {
         assert!(self.seen.len() <= MESSAGE_TIMES_MAX);
     }
+}
+
+/// Half the tolerance, so that two members who are left uncorrected stay within it.
+const fn is_noticeable(lead_ms: i64) -> bool {
+    lead_ms.unsigned_abs() > TIMELINE_CLOCK_TOLERANCE.as_millis() / 2
 }
 
 /// An archive's clock is as good as any other archive's.

@@ -474,7 +474,8 @@ fn clock_lag(base: &Base, timeline: &Timeline) -> Duration {
         let theirs_ms = heard.checkpoint.time.as_millis();
         Some(theirs_ms.saturating_sub(heard.at.as_millis()))
     });
-    let lag_ms = lags_ms.min().unwrap_or(0);
+    let known = || base.clock.known_lag(&base.authority, base.me).as_millis();
+    let lag_ms = lags_ms.min().unwrap_or_else(known);
     Duration::from_millis(lag_ms - lag_ms % MINUTE_MS)
 }
 

@@ -45,6 +45,36 @@ fn an_answer_follows_its_question_whichever_clock_is_wrong() {
 }
 
 #[test]
+fn a_slow_clock_is_still_made_up_for_after_an_offline_restart() {
+    for member in [NodeSpec::peer(), NodeSpec::light(100)] {
+        for (off_ms, by_ms) in [(-HOUR_MS, 0), (0, -HOUR_MS / 4)] {
+            let mut world = talk(&member, 1, off_ms);
+            world.publish(2, 0, 1);
+            world.run_for(10 * SEC);
+            for node in [1, 2, 0] {
+                world.stop(node);
+            }
+            world.act(&Action::WallJump { node: 1, by_ms });
+            world.start(1);
+            world.publish(1, 0, 1);
+            world.run_for(SEC);
+            let written = world.stamps(1, 0);
+            assert_eq!(written.len(), 9);
+            assert!(
+                written.is_sorted_by(|a, b| a.1 < b.1),
+                "{member:?}, {off_ms} ms, {by_ms} ms: {written:?}"
+            );
+
+            let timeline = world.open_timeline(1, 0, None, 50);
+            world.run_for(SEC);
+            let shown = world.screen(timeline).messages;
+            assert_eq!(shown.len(), 9);
+            assert!(shown.iter().all(|message| !message.is_future));
+        }
+    }
+}
+
+#[test]
 fn a_clock_that_is_a_year_ahead_drags_nobody_along_and_is_reported() {
     for wrong in [0, 1] {
         let world = talk(&NodeSpec::peer(), wrong, 8_760 * HOUR_MS);

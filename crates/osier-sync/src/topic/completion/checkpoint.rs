@@ -157,7 +157,7 @@ impl Completion {
             self.fall_behind(base, BehindCause::NewProvider, cx);
         }
         if is_fresh {
-            base.clock.read(heard.node, time, opened, cx.now);
+            base.clock.read(heard.node, time, opened, cx);
         }
         self.history.meet(base, heard, is_fresh);
     }
