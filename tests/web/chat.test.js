@@ -427,6 +427,7 @@ test("the chat on a phone", LIMIT, async (t) => {
 
     replacement.once("dialog", (dialog) => dialog.accept());
     await pressInMembers(replacement, "Sign out my other devices");
+    await replacement.locator("#progress", { hasText: "are signed out" }).waitFor();
     await page.locator("#notice", { hasText: "has been removed" }).waitFor();
 
     await page.keyboard.press("Escape");
@@ -442,6 +443,11 @@ test("the chat on a phone", LIMIT, async (t) => {
     const { node: spammer } = await Archive.of(t, 0);
     const spammed = await spammer.joinSpace(await club.invite());
     await spammed.topic("general").set("profile", "name", "Spammer");
+    const bait = await spammed.topic("ideas").publish("bait");
+    await page.getByRole("button", { name: "ideas" }).click();
+    await untilLast(page, "bait");
+    await club.topic("ideas").publish("please stop", { replyTo: bait.hash });
+    await page.getByRole("button", { name: "In a thread" }).click();
     await spammer.publish(spammed.topic("general").id, ...Array(5000).fill("spam"));
     const moderator = await phone.newPage();
     await follow(moderator, `${(await WebServer.of(t)).origin}/#${await club.deviceLink()}`);
@@ -455,6 +461,7 @@ test("the chat on a phone", LIMIT, async (t) => {
     await untilLast(moderator, "agreed");
     await untilStatus(moderator, "proven");
     assert(!(await texts(moderator)).includes("spam"));
+    await page.locator("#thread", { hasText: "The first message has been deleted." }).waitFor();
   });
 });
 

@@ -130,6 +130,9 @@ function offerSignOut(space, devices, archives) {
   signOut.onclick = () => {
     const question = "Sign out all your other devices? Each then needs a new link.";
     if (!confirm(question)) return;
-    space.keepDevices(staying).catch((error) => showFailure("Signing out has failed", error));
+    space.keepDevices(staying).then(
+      () => showProgress("Your other devices are signed out."),
+      (error) => showFailure("Signing out has failed", error),
+    );
   };
 }

@@ -16,9 +16,10 @@ const list = find("ol", HTMLOListElement, pane);
 export function showParent(conversation, hash) {
   const { topic, signal, open } = conversation;
   const timeline = topic.timeline({ around: hash, size: 1, values: true });
-  timeline.subscribe(({ messages }) => {
-    const parent = messages.filter((message) => message.hash === hash);
-    list.replaceChildren(...parent.map((message) => createRow(conversation, message)));
+  timeline.subscribe(({ messages, status }) => {
+    const parent = messages.find((message) => message.hash === hash);
+    if (parent) list.replaceChildren(createRow(conversation, parent));
+    else list.replaceChildren(...(status.loading ? [] : [createNote(status.proven)]));
   });
   find("#back", HTMLButtonElement).onclick = () => open(undefined);
   pane.hidden = false;
@@ -27,4 +28,15 @@ export function showParent(conversation, hash) {
     list.replaceChildren();
     pane.hidden = true;
   });
+}
+
+/**
+ * A removed member's messages leave no placeholder.
+ * @param {boolean} isProven
+ */
+function createNote(isProven) {
+  const note = document.createElement("li");
+  note.className = "absent";
+  note.textContent = `The first message ${isProven ? "has been deleted" : "cannot be shown now"}.`;
+  return note;
 }
