@@ -28,12 +28,18 @@ pub struct ProviderFacts<P> {
     pub ask_after: Option<Instant>,
     /// What the ledger says of it. Always settled unless it is a trusted archive.
     pub account: Account,
-    /// Whether one of its stores went out of reach while no archive was watching. An account that is ahead does not show that.
-    pub has_open_store: bool,
-    /// Whether it has a store that is out of reach, and for which no other answers.
-    pub has_absent_store: bool,
+    pub absence: Absence,
     /// Known from an earlier run and not compared since, so it may have new entries.
     pub may_be_ahead: bool,
+}
+
+/// What the ledger says of a node's stores that are out of reach, and an account does not show.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Absence {
+    /// One went while no archive was watching.
+    pub(crate) has_open_store: bool,
+    /// No other store answers for one of them.
+    pub(crate) has_absent_store: bool,
 }
 
 impl<P> ProviderFacts<P> {
@@ -47,7 +53,7 @@ impl<P> ProviderFacts<P> {
 
     /// Whether it is listed as away even when drained (`POL-207`). Its word then outvotes no announcement.
     pub(crate) fn has_more_elsewhere(&self) -> bool {
-        self.has_absent_store || self.account == Account::Ahead
+        self.absence.has_absent_store || self.account == Account::Ahead
     }
 }
 

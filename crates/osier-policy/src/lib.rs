@@ -47,7 +47,7 @@ pub use deadline::{
     HEDGE_AFTER_PROGRESS, HEDGE_AFTER_START, NO_PROVIDER_AFTER, SILENT_AFTER, UNTRUSTED_MARKER_TTL,
     hedge_at, no_provider_at, silent_at,
 };
-pub use facts::{Contiguous, Facts, LocalFacts, ProviderFacts, ProviderWait};
+pub use facts::{Absence, Contiguous, Facts, LocalFacts, ProviderFacts, ProviderWait};
 pub use fallback::{BucketFacts, Fallback, fallback};
 pub use ledger::{
     Account, Change, Doubt, Heard, Lack, Ledger, LedgerWrite, Recovery, RunStart, StoreKey,

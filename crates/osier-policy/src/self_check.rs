@@ -75,7 +75,7 @@ pub fn unseen<P: Proof>(rule: Rule, facts: &Facts<P>) -> Vec<NodeId> {
             Account::Open => is_unaccounted(candidate),
             // A vote sets aside what an archive has announced, and not what it may have taken unseen (`POL-206`).
             Account::Ahead => {
-                !outvotes || candidate.provider.has_open_store && is_unaccounted(candidate)
+                !outvotes || candidate.provider.absence.has_open_store && is_unaccounted(candidate)
             }
         });
     let mut unseen: BTreeSet<NodeId> = archives.map(|candidate| candidate.node).collect();

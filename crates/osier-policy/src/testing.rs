@@ -6,8 +6,8 @@ use osier_core::{
 };
 
 use crate::{
-    Account, Contiguous, Facts, LocalFacts, Outcome, Phase, Proof, ProviderFacts, ProviderWait,
-    Rank, Standing,
+    Absence, Account, Contiguous, Facts, LocalFacts, Outcome, Phase, Proof, ProviderFacts,
+    ProviderWait, Rank, Standing,
 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -116,8 +116,10 @@ pub(crate) const fn provider(rank: u16, role: Role, outcome: TestOutcome) -> Tes
         outcome,
         ask_after: None,
         account: Account::Settled,
-        has_open_store: false,
-        has_absent_store: false,
+        absence: Absence {
+            has_open_store: false,
+            has_absent_store: false,
+        },
         may_be_ahead: false,
     }
 }

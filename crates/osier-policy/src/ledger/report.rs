@@ -11,7 +11,10 @@ use super::{
     statement::Statement,
     stores::{Presence, Store},
 };
-use crate::limit::{SHOWN_TO_SIGNER_MAX, STORES_LISTED_MAX};
+use crate::{
+    facts::Absence,
+    limit::{SHOWN_TO_SIGNER_MAX, STORES_LISTED_MAX},
+};
 
 /// Why a node is ahead.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -83,6 +86,13 @@ impl Ledger {
     pub fn has_open_store(&self, node: NodeId) -> bool {
         let mut stores = self.stores.of(node);
         stores.any(|store| store.presence == Presence::Unknown)
+    }
+
+    pub fn absence(&self, node: NodeId) -> Absence {
+        Absence {
+            has_open_store: self.has_open_store(node),
+            has_absent_store: self.has_absent_store(node),
+        }
     }
 
     /// What is missing of a node that is ahead.

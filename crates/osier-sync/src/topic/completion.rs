@@ -182,8 +182,7 @@ impl Completion {
                 outcome: peer.outcome().clone(),
                 ask_after: peer.retry_at(),
                 account: self.history.account(base, *node),
-                has_open_store: self.history.ledger().has_open_store(*node),
-                has_absent_store: self.history.ledger().has_absent_store(*node),
+                absence: self.history.ledger().absence(*node),
                 may_be_ahead: peer.may_be_ahead(),
             };
             (*node, facts)

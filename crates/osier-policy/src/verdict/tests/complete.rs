@@ -245,7 +245,10 @@ fn an_archive_does_not_outvote_its_own_announcement() {
 #[test]
 fn an_archive_with_an_absent_store_outvotes_nobody() {
     let rolled_back = TestProvider {
-        has_absent_store: true,
+        absence: crate::Absence {
+            has_absent_store: true,
+            has_open_store: false,
+        },
         ..trusted(drained(COMPLETE, 1))
     };
     let mut facts = facts([

@@ -315,8 +315,7 @@ fn timeline_facts(
             },
             outcome,
             ask_after: None,
-            has_open_store: ledger.has_open_store(node),
-            has_absent_store: ledger.has_absent_store(node),
+            absence: ledger.absence(node),
             may_be_ahead: false,
         };
         (node, facts)
