@@ -50,14 +50,32 @@ struct ServedTopic {
     prunes: bool,
     /// Whether it prunes without a bucket, and so never fetches old records.
     skips_records: bool,
-    is_recovering: bool,
-    /// Whether it has an archive, and has yet to sync for the first time.
-    is_new: bool,
+    stage: Stage,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    /// It has an archive, and has yet to sync for the first time.
+    New,
+    Recovering,
+    Established,
+}
+
+impl Stage {
+    fn after(self, event: &SyncEvent, detail: &CompletionDetail) -> Self {
+        if detail.is_recovering {
+            Self::Recovering
+        } else if self == Self::New && !ends_first_sync(event) && detail.complete_until.is_none() {
+            Self::New
+        } else {
+            Self::Established
+        }
+    }
 }
 
 impl ServedTopic {
-    const fn may_lack_records(&self) -> bool {
-        self.is_recovering || self.skips_records && !self.state.is_complete()
+    fn may_lack_records(&self) -> bool {
+        self.stage == Stage::Recovering || self.skips_records && !self.state.is_complete()
     }
 }
 
@@ -216,7 +234,7 @@ impl Completion {
         let lacks_records = topics.values().any(ServedTopic::may_lack_records);
         self.gate.set_lacks_records(lacks_records);
         if self.gate.groups().is_none() {
-            let is_any_new = topics.values().any(|served| served.is_new);
+            let is_any_new = topics.values().any(|served| served.stage == Stage::New);
             let elsewhere = self.gate.hosted_elsewhere();
             elsewhere.set_may_lack_records(lacks_records || is_any_new);
         }
@@ -362,8 +380,7 @@ impl TopicWatcher {
             state: TopicCompletion::Pending,
             prunes: topic.role() == Role::Replay,
             skips_records: self.osier.store()?.omits_entries(id)?,
-            is_recovering: false,
-            is_new: true,
+            stage: Stage::New,
         };
         // Listed as pending before the first await, so that it withholds `finish` from here on.
         self.completion.edit(|topics| _ = topics.insert(id, served));
@@ -463,8 +480,7 @@ fn update_completion(
     completion.edit(|topics| {
         if let Some(served) = topics.get_mut(&topic) {
             served.state = state;
-            served.is_recovering = detail.is_recovering;
-            served.is_new &= !ends_first_sync(event) && detail.complete_until.is_none();
+            served.stage = served.stage.after(event, detail);
         }
     });
 }
