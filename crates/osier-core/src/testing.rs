@@ -86,12 +86,19 @@ impl Chain {
 
     /// Writes a reply after its pointer.
     pub fn reply(&mut self, parent: &Entry, text: &str) -> [Verified<Entry>; 2] {
+        let pointer = self.pointer(parent);
+        let text = Bytes::copy_from_slice(text.as_bytes());
+        let items = vec![text, Thread(parent.hash()).item()];
+        [pointer, self.next_of(Kind::APPLICATION, items)]
+    }
+
+    /// The pointer of a reply to `parent`. The next entry has the same date.
+    pub fn pointer(&mut self, parent: &Entry) -> Verified<Entry> {
         let (thread, time_ms) = (Thread(parent.hash()), self.time_ms);
         let items = thread.pointer(self.next_seq(), Timestamp::from_millis(time_ms));
         let pointer = self.next_of(Kind::VALUE, items);
         self.time_ms = time_ms;
-        let items = vec![Bytes::copy_from_slice(text.as_bytes()), thread.item()];
-        [pointer, self.next_of(Kind::APPLICATION, items)]
+        pointer
     }
 
     fn next_seq(&self) -> Seq {

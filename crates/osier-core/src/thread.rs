@@ -6,7 +6,7 @@
 use bytes::Bytes;
 
 use crate::{
-    entry::{Entry, Item, Kind, Seq},
+    entry::{Entry, EntryHeader, Item, Kind, Seq},
     id::{EntryHash, Slot, SubjectId},
     time::Timestamp,
     value::{Label, ValueContent, value_items},
@@ -37,6 +37,11 @@ impl Thread {
     /// The same for an entry that is yet to be signed.
     pub fn of_draft(kind: Kind, items: &[Bytes]) -> Option<Self> {
         Self::parse(parent_item(kind, items)?)
+    }
+
+    /// Whether a header has the kind and the number of items of a reply.
+    pub fn fits(header: &EntryHeader) -> bool {
+        header.kind() == Kind::APPLICATION && header.item_count() == Self::ITEM + 1
     }
 
     pub fn parse(item: &[u8]) -> Option<Self> {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{EntryHash, EntryHeader, Kind, NodeId, OrderKey, Seq, SetSum, Thread};
-use osier_view::{Lsn, Mark, OutlineAuthor, View, ViewError, tips_of};
+use osier_view::{LogRow, Lsn, Mark, OutlineAuthor, View, ViewError, tips_of};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -55,7 +55,7 @@ impl<'a> Threads<'a> {
         })?;
         let mut replies = BTreeMap::new();
         for pointer in pointers {
-            replies.extend(self.pointed_at(pointer)?);
+            replies.extend(self.pointed_at(pointer, thread)?);
         }
         for (of, mark) in &self.strays {
             if *of == thread && author.is_none_or(|author| *author == mark.author()) {
@@ -89,8 +89,8 @@ impl<'a> Threads<'a> {
         Ok(has_stray || has_values_by(self.view, thread.subject(), position)?)
     }
 
-    /// Reads no content, and never waits for a bucket.
-    fn pointed_at(&self, pointer: Mark) -> Result<Option<(Mark, bool)>, ViewError> {
+    /// Reads no text, and never waits for a bucket.
+    fn pointed_at(&self, pointer: Mark, thread: Thread) -> Result<Option<(Mark, bool)>, ViewError> {
         let view = self.view;
         let (author, time) = (pointer.author(), pointer.time());
         for (seq, hash) in view.chain(&author, pointer.seq(), FORKED_REPLIES_MAX)? {
@@ -104,12 +104,19 @@ impl<'a> Threads<'a> {
             let Some(outline) = view.outlines(before, 1)?.pop() else {
                 continue;
             };
-            let follows = |header: EntryHeader| {
-                header.prev() == Some(pointer.hash()) && header.kind() == Kind::APPLICATION
+            let fits = match outline.author {
+                OutlineAuthor::Offloaded(_) => matches!(
+                    view.row(&hash)?,
+                    Some(LogRow::Offloaded(stub)) if stub.key.time == time
+                ),
+                OutlineAuthor::Known(_) => {
+                    let header = view.header(&hash)?;
+                    let parent = view.small_item(position, Thread::ITEM, Thread::ITEM_BYTES)?;
+                    header.is_some_and(|header| may_be_reply_after(pointer, &header))
+                        && parent.is_none_or(|item| Thread::parse(&item) == Some(thread))
+                }
             };
-            if matches!(outline.author, OutlineAuthor::Offloaded(_))
-                || view.header(&hash)?.is_some_and(follows)
-            {
+            if fits {
                 let mark = Mark::from_parts(OrderKey { time, hash }, author, seq.get());
                 return Ok(Some((mark, outline.is_readable)));
             }
@@ -122,6 +129,11 @@ impl std::fmt::Debug for Threads<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Threads({:?})", self.view.point())
     }
+}
+
+/// A node that has lost its data can get back a pointer without its reply, and continue with any message.
+fn may_be_reply_after(pointer: Mark, header: &EntryHeader) -> bool {
+    header.prev() == Some(pointer.hash()) && header.time() == pointer.time() && Thread::fits(header)
 }
 
 /// Gossip can lose a pointer and deliver its reply, which then stands after a gap in its chain.
@@ -158,6 +170,7 @@ fn stored_reply(view: &dyn View, hash: EntryHash) -> Result<Option<(Thread, Mark
 
 #[cfg(test)]
 mod tests {
+    use bytes::Bytes;
     use osier_core::{
         Entry, Retraction, Verified,
         testing::{Chain, secret, topic},
@@ -199,6 +212,26 @@ mod tests {
         );
         assert_eq!((retracted.count, retracted.own_last), (1, Seq::new(4)));
         assert_eq!(count(&reply, &all), ReplyCount::default());
+    }
+
+    /// `THR-3`.
+    #[test]
+    fn a_message_after_a_pointer_whose_reply_was_lost_is_no_reply() {
+        let mut asker = Chain::new(1);
+        let [parent, other] = [asker.next(b"question"), asker.next(b"other")];
+        let text = Bytes::from_static(b"later");
+        let of_another_thread = vec![text.clone(), Thread(other.hash()).item()];
+        for (items, later_ms) in [
+            (vec![text.clone()], 1),
+            (vec![text], 0),
+            (of_another_thread, 0),
+        ] {
+            let mut restored = Chain::new(3);
+            let pointer = restored.pointer(&parent);
+            restored.at(pointer.header().time().as_millis() + later_ms);
+            let stored = [pointer, restored.next_of(Kind::APPLICATION, items)];
+            assert_eq!(count(&parent, &stored).count, 0);
+        }
     }
 
     /// `THR-3`.

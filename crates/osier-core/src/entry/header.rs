@@ -137,6 +137,10 @@ impl EntryHeader {
         self.body_len
     }
 
+    pub(crate) fn item_count(&self) -> u16 {
+        self.items
+    }
+
     /// Checks the rules that need no body.
     pub(super) fn check(&self) -> Result<(), Malformed> {
         let rule = |rule| Malformed::rule("entry header", rule);
