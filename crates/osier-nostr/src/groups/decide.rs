@@ -319,7 +319,13 @@ impl Request<'_> {
 
     fn edit_metadata(&mut self) -> Result<(), Reason> {
         self.require(Role::Admin)?;
-        let fields = metadata(self.event.tags())?;
+        let mut fields = metadata(self.event.tags())?;
+        // Some clients send only the new name, and a rename must not publish the history.
+        let is_about_flags =
+            |tag: &Tag| tag.name() == "public" || tag.name().parse::<Flag>().is_ok();
+        if self.group.is_confidential() && !self.event.tags().iter().any(is_about_flags) {
+            fields.extend(self.group.flags());
+        }
         if let Some(cleared) = self.group.cleared_by(&fields, self.event) {
             self.set(Slot::Cleared, cleared)?;
         }

@@ -335,8 +335,25 @@ fn public_groups_give_no_reason_to_authenticate() {
     let mut node = Node::with_group(&[&["private"]]);
     let notes = Filter::parse(r##"{"kinds":[1],"#h":["g"]}"##).unwrap();
     assert!(node.viewer(&[]).may_miss(&notes));
-    node.send(ADMIN, 9002, &[]).unwrap();
+    node.send(ADMIN, 9002, &[&["public"]]).unwrap();
     assert!(!node.viewer(&[]).may_miss(&notes));
+}
+
+/// GRP-3.
+#[test]
+fn a_rename_alone_publishes_no_private_group() {
+    let name: &[&str] = &["name", "x"];
+    let edits: [(Tags<'_>, bool); 3] = [
+        (&[name], false),
+        (&[name, &["public"]], true),
+        (&[name, &["restricted"]], true),
+    ];
+    for (edit, is_public) in edits {
+        let mut node = Node::with_group(&[&["private"], &["closed"]]);
+        node.send(ADMIN, 9002, edit).unwrap();
+        assert_eq!(node.reads(STRANGER), is_public, "{edit:?}");
+        assert_eq!(node.send(STRANGER, 9021, &[]).is_ok(), is_public);
+    }
 }
 
 /// GRP-5.
@@ -453,7 +470,12 @@ fn a_removed_admin_cannot_undo_a_restriction() {
     let removal: Tags<'_> = &[&["p", &member]];
     let cases: [(Tags<'_>, Request<'_>, Request<'_>, u8); 2] = [
         (&[&["private"]], (9001, removal), (9000, removal), MEMBER),
-        (&[], (9002, &[&["private"]]), (9002, &[]), STRANGER),
+        (
+            &[],
+            (9002, &[&["private"]]),
+            (9002, &[&["public"]]),
+            STRANGER,
+        ),
     ];
     for (flags, restriction, undoing, reader) in cases {
         let mut old = Node::with_group(flags);
