@@ -50,6 +50,10 @@ pub struct Topic {
     /// The buckets that the ticket or the owner names.
     #[serde(default)]
     pub buckets: Vec<Bucket>,
+    /// Present while some of this node's entries are in a bucket, and not on its disk.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub offloaded: Option<bool>,
     /// The providers being waited for, best first.
     pub waiting: Vec<Hex>,
     /// Time left to find a provider; null when not searching.
@@ -106,6 +110,7 @@ impl Topic {
         Ok(Self {
             set_aside: set_aside.collect(),
             closed: topic.is_closed().then_some(true),
+            offloaded: topic.has_offloaded().await?.then_some(true),
             ..Self::new(&info, &context)
         })
     }
@@ -124,6 +129,7 @@ impl Topic {
             writing: info.writing.into(),
             may_write: info.may_write,
             closed: None,
+            offloaded: None,
             set_aside: Vec::new(),
             role: info.role.into(),
             light: context.is_light,

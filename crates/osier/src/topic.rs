@@ -190,6 +190,16 @@ impl Topic {
         Ok(self.info_with_completion().await?.0)
     }
 
+    /// Whether some entries are in a bucket, and not on this node's disk.
+    ///
+    /// # Errors
+    /// If the store cannot be read.
+    #[doc(hidden)]
+    pub async fn has_offloaded(&self) -> Result<bool> {
+        self.read(|view| view.has_offloaded().map_err(Error::read))
+            .await
+    }
+
     /// How far the history is proven, and what would complete it. `None` while offline.
     pub async fn completion(&self) -> Option<CompletionDetail> {
         let (_, completion) = self.inner.running()?.state_in_detail(self.id).await?;

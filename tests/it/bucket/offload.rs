@@ -98,6 +98,34 @@ fn serve_offloaded_history(joiners: &[Program]) {
     }
 }
 
+/// TIE-3.
+#[test]
+fn the_status_says_until_when_the_bucket_is_needed() {
+    let directory = tempfile::tempdir().unwrap();
+    let [bucket, away] = ["bucket", "away"].map(|name| directory.path().join(name));
+    let owner = Node::start();
+    owner.publish_lines(TOPIC, &lines("early", 50));
+    owner.ok(&["archive", TOPIC, &arg(&bucket)]);
+    assert!(owner.status(TOPIC)["offloaded"].is_null());
+    let ticket = owner.ticket(TOPIC);
+    let member = offloading(member(&ticket), &ticket, &arg(&bucket));
+    let history = owner.ok(&["export", TOPIC]);
+    let _stopped = owner.stop();
+
+    fs::rename(&bucket, &away).unwrap();
+    let member = member.stop();
+    ok(
+        &member.path(),
+        &["topic", "join", &ticket, "--role", "peer"],
+    );
+    assert!(ok(&member.path(), &["status", TOPIC]).contains("keep the bucket"));
+    fs::rename(&away, &bucket).unwrap();
+    let member = Node::start_in(member);
+    member.until_status(TOPIC, |status| status["offloaded"].is_null());
+    fs::remove_dir_all(&bucket).unwrap();
+    assert_eq!(ok(&member.stop().path(), &["export", TOPIC]), history);
+}
+
 /// TIE-206.
 #[test]
 fn joining_again_fills_the_gap_below_a_floor() {

@@ -211,6 +211,10 @@ pub(super) fn show_topic(context: &Context, topic: &Topic) -> Result {
             format!("{} (by {})", bucket.url, bucket.writer.short()),
         )
     }));
+    if topic.offloaded.is_some() {
+        let text = "older entries are only in the bucket, so keep the bucket";
+        facts.push(("disk", text.to_owned()));
+    }
     facts.extend(caveats(topic));
     let lines: Vec<String> = facts
         .iter()
