@@ -103,7 +103,7 @@ pub(crate) fn roster_text(roster: &Roster) -> String {
 const fn warning_text(warning: Warning) -> &'static str {
     match warning {
         Warning::Undelivered => {
-            "Others do not see some of your messages, because you lost the right to write here."
+            "Others may not see some of your messages, because you lost the right to write here."
         }
         Warning::Refused => "The server does not take your messages now.",
         Warning::Lost => "Some earlier messages may have been lost with a server.",

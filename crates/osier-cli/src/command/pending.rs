@@ -117,7 +117,7 @@ fn count_after_waiting(node: &Client, topic: &Topic, deadline: Instant) -> Resul
 
 pub(super) fn describe_undelivered(topic: &Topic) -> Option<String> {
     let count = topic.status.undelivered;
-    (count > 0).then(|| format!("the archives lack {count} of this node's messages, and it has lost write access; `osier topic undelivered {}` prints them", topic.id.short()))
+    (count > 0).then(|| format!("this node lost write access before an archive had {count} of its messages; `osier topic undelivered {}` prints them", topic.id.short()))
 }
 
 pub(super) fn undelivered(context: &Context, topic: &str, discard: bool) -> Result {
