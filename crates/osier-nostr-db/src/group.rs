@@ -128,8 +128,8 @@ impl EventIndex {
         Ok(())
     }
 
-    /// With groups off, records have no facet of their own, so the groups' lists lead to the keys that may
-    /// have signed some (`GRP-213`).
+    /// With groups off, records have no facet of their own. Some name no group, and the groups'
+    /// lists lead to the keys that may have signed others (`GRP-213`).
     fn load_hosted_elsewhere(&self) -> Result<(), EventDbError> {
         let view = self.view()?;
         let mut hosts = BTreeSet::new();
@@ -137,10 +137,13 @@ impl EventIndex {
         for metadata in view.scan_as_relay(described, Seconds::ZERO) {
             hosts.insert(metadata?.pubkey());
         }
-        for host in hosts {
-            let records = Filter::default()
+        let of_host = |host| {
+            Filter::default()
                 .with_authors([host])
-                .with_kinds([kind::RECORD]);
+                .with_kinds([kind::RECORD])
+        };
+        let of_hosts = hosts.into_iter().map(of_host);
+        for records in of_hosts.chain([groups::groupless_records()]) {
             for record in view.scan_as_relay(records, Seconds::ZERO) {
                 self.db.settings().gate.observe(&record?);
             }

@@ -17,7 +17,7 @@
 //! | `decider`, `forward` | which node decides, and the messages by which other nodes ask it |
 //! | `read` | who may read an event |
 //! | `accepted`, `held`, `foreign` | why an event can be hidden even from members |
-//! | `elsewhere` | what a node with groups off hides |
+//! | `elsewhere` | what a node with groups off hides, and how it learns that it must |
 //! | `list` | the events that describe a group to clients |
 //! | `kind`, `limit` | constants |
 
@@ -43,7 +43,7 @@ use std::{
 };
 
 pub use decide::{Facts, Policy, check_size, only_removes, references};
-pub use elsewhere::HostedElsewhere;
+pub use elsewhere::{HostedElsewhere, groupless_records};
 pub use held::HeldBack;
 pub use list::ListUpdate;
 pub use record::{Removal, is_any_record};
@@ -83,6 +83,7 @@ struct GroupsState {
     removals: BTreeSet<Removal>,
     foreign: ForeignRecords,
     term: Option<Term>,
+    has_own_record: bool,
 }
 
 impl GroupsState {
@@ -131,6 +132,7 @@ impl Groups {
         if event.kind() != kind::RECORD {
             return;
         }
+        state.has_own_record |= is_any_record(event);
         state.term = state.term.max(Term::parse(event));
         state.removals.extend(Removal::parse(event));
         if let Some(acceptance) = Acceptance::parse(event) {

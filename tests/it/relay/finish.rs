@@ -266,7 +266,7 @@ fn finish_is_withheld_while_the_relay_key_is_wrong() {
     assert_eq!(answer.ids, ids([&message]));
 }
 
-/// NOS-61: the way out that the warning names for a key that is lost.
+/// NOS-61, GRP-214: the way out that the warning names for a key that is lost.
 #[test]
 fn finish_returns_when_the_groups_of_another_key_are_given_up() {
     let (_first, second, _) = with_wrong_key();
@@ -274,6 +274,10 @@ fn finish_returns_when_the_groups_of_another_key_are_given_up() {
     let key = until_warned(&second);
     second.ok(&["moderate", "remove", "key", &key, "--local"]);
     until_finish(&second);
+
+    let with_groups_off = Node::start_in(second.stop());
+    let chat = ask_at(&with_groups_off, &json!({ "kinds": [9] }));
+    assert_eq!(chat.ids, [""; 0]);
 }
 
 /// NOS-227: the queries are there before the node has had time to notice anything.

@@ -1,6 +1,6 @@
 //! A wrong clock is temporary (`NOS-114`, `POL-42`). libfaketime gives a node one.
 
-use std::{env, thread, time::Duration};
+use std::{env, fs, thread, time::Duration};
 
 use osier_nostr::{Event, testing};
 use serde_json::json;
@@ -151,4 +151,24 @@ fn a_start_with_a_wrong_clock_ends_no_invite() {
         });
     }
     Node::start().ok(&["space", "join", invite.trim()]);
+}
+
+/// `ACC-2`.
+#[test]
+#[ignore = "needs libfaketime"]
+fn a_relay_member_who_was_added_a_week_ahead_can_be_removed() {
+    let node = Node::start();
+    fs::write(
+        node.data().join("osier.toml"),
+        "[relay]\nwrite = 'members'\n",
+    )
+    .unwrap();
+    let member = testing::pubkey(1).to_string();
+    let node = after_a_moment_ahead(node, "+7d", |ahead| {
+        ahead.ok(&["member", "add", &member]);
+    });
+    assert!(node.ok(&["member", "ls"]).contains(&member));
+    node.ok(&["member", "rm", &member]);
+    let node = Node::start_in(node.stop());
+    assert!(!node.ok(&["member", "ls"]).contains(&member));
 }

@@ -8,19 +8,22 @@ use std::sync::{
     atomic::{AtomicBool, Ordering},
 };
 
-use super::{is_any_record, is_group_event, reposted_groups};
+use super::{
+    Groups, group_tag, is_any_record, is_group_event, kind, reposted_groups, tag, timeline_filter,
+};
 use crate::{
-    event::Event,
+    event::{Event, EventDraft},
     filter::Filter,
     reason::{Prefix, Reason},
+    time::Seconds,
 };
 
 /// Clones share the state.
 #[derive(Debug, Clone, Default)]
-pub struct HostedElsewhere(Arc<Signs>);
+pub struct HostedElsewhere(Arc<Knowledge>);
 
 #[derive(Debug, Default)]
-struct Signs {
+struct Knowledge {
     has_record: AtomicBool,
     may_lack_records: AtomicBool,
 }
@@ -75,4 +78,21 @@ impl HostedElsewhere {
             Reason::new(Prefix::Error, sentence)
         })
     }
+}
+
+impl Groups {
+    /// A record that only says that this relay hosts groups (`GRP-214`). `None` if the relay's key has signed another.
+    pub fn notice(&self, now: Seconds) -> Option<EventDraft> {
+        (!self.read().has_own_record).then(|| EventDraft {
+            created_at: now,
+            kind: kind::RECORD,
+            tags: vec![tag("d", &["osier/group-notice"]), group_tag("")],
+            content: String::new(),
+        })
+    }
+}
+
+/// Matches the records that name no group: notices, and claims of the deciding node.
+pub fn groupless_records() -> Filter {
+    timeline_filter("").with_kinds([kind::RECORD])
 }

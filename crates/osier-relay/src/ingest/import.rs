@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Instant};
 use bytes::Bytes;
 use osier::{Osier, Topic};
 use osier_nostr::{
-    Event, EventKind, Hidden, Prefix, PublicKey, Reason, UnverifiedEvent, groups,
+    Event, EventKey, EventKind, Hidden, Prefix, PublicKey, Reason, UnverifiedEvent, groups,
     moderation::Lists,
     nip::{nip17::Gate, nip70},
 };
@@ -33,6 +33,8 @@ pub struct Importer {
     clock: Clock,
     /// How far ahead an event may be dated: the same limit as for clients.
     newest_s: u64,
+    /// The relay's own, if this node has it.
+    key: Option<EventKey>,
     plugin: Arc<Plugin>,
     running: Arc<RunningImports>,
     unfinished: Arc<UnfinishedImports>,
@@ -105,6 +107,7 @@ impl Importer {
             index: attached.index.clone(),
             clock: attached.clock,
             newest_s: attached.settings.nostr.newest_s,
+            key: attached.settings.key.clone(),
             plugin: Arc::clone(&attached.plugin),
             running: Arc::clone(&attached.imports),
             unfinished: Arc::clone(&attached.unfinished),
@@ -194,16 +197,15 @@ impl Importer {
         let mut imported = Imported::default();
         let all: Vec<Numbered<&[u8]>> = (0..).zip(lines.split(|byte| *byte == b'\n')).collect();
         for batch in all.chunks(limit::APPEND_EVENTS_MAX) {
-            let mut batch = tokio::task::block_in_place(|| self.verify(batch));
+            let mut batch = tokio::task::block_in_place(|| self.verify(batch, event_source));
             self.ask_plugin(&mut batch, event_source).await?;
             let fresh = tokio::task::block_in_place(|| {
                 self.admit_batch(batch, target, event_source, &mut imported)
             })?;
             for id in target.topics().map(Topic::id) {
-                let own: Vec<_> = fresh
-                    .iter()
-                    .filter(|event| target.of(event) == Some(id))
-                    .collect();
+                let routed = fresh.iter().filter(|event| target.of(event) == Some(id));
+                let notice = self.notice_before(routed.clone());
+                let own: Vec<_> = notice.iter().chain(routed).collect();
                 if !own.is_empty() {
                     target.store(&self.index, id, &own).await?;
                 }
@@ -211,6 +213,14 @@ impl Importer {
             imported.stored += fresh.len() as u64;
         }
         Ok(imported)
+    }
+
+    /// The record without which a node with groups off would serve these events (`GRP-214`).
+    fn notice_before<'e>(&self, mut events: impl Iterator<Item = &'e Event>) -> Option<Event> {
+        let groups = self.index.db().settings().gate.groups()?;
+        let notice = groups.notice(self.clock.now().wall)?;
+        let key = self.key.as_ref()?;
+        events.any(groups::is_group_event).then(|| notice.sign(key))
     }
 
     /// A failure ends the transfer, so that the next one asks for the events again (`ACC-3`).
@@ -292,23 +302,26 @@ impl Importer {
     }
 
     /// Verifies non-empty lines on all cores, preserving their order.
-    fn verify(&self, batch: &[Numbered<&[u8]>]) -> Vec<Checked> {
+    fn verify(&self, batch: &[Numbered<&[u8]>], event_source: EventSource<'_>) -> Vec<Checked> {
         let mut lines = batch.to_vec();
         lines.retain(|(_, line)| !line.trim_ascii().is_empty());
-        let outcomes = verify_in_parallel(&lines, |(_, line)| self.parse(line)).into_iter();
+        let parse = |(_, line): &Numbered<&[u8]>| self.parse(line, event_source);
+        let outcomes = verify_in_parallel(&lines, parse).into_iter();
         let outcomes = outcomes.map(|parsed| parsed?.map_err(|error| error.to_string()));
         lines.iter().map(|(at, _)| *at).zip(outcomes).collect()
     }
 
-    fn parse(&self, line: &[u8]) -> Result<UnverifiedEvent, String> {
+    fn parse(&self, line: &[u8], event_source: EventSource<'_>) -> Result<UnverifiedEvent, String> {
         let text = std::str::from_utf8(line).map_err(|_| "the line is not UTF-8".to_owned())?;
         let event = UnverifiedEvent::parse(text.trim()).map_err(|error| error.to_string())?;
         let kind = event.claimed_kind();
         if kind == EventKind::AUTH || kind.is_ephemeral() {
             return Err(format!("events of kind {} are never stored", kind.get()));
         }
-        // Such a date, often milliseconds by mistake, would outrank every later version.
-        if event.claimed_time() > self.clock.now().wall.after(self.newest_s) {
+        // Such a date, often milliseconds by mistake, would outrank every later version. The relay's own
+        // event has it in order to outrank one that a wrong clock has dated.
+        let is_own = matches!(event_source, EventSource::Own);
+        if !is_own && event.claimed_time() > self.clock.now().wall.after(self.newest_s) {
             return Err(format!(
                 "the event is dated too far in the future: created_at {} is more than {} s ahead",
                 event.claimed_time().get(),

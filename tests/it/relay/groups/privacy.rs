@@ -1,6 +1,6 @@
 //! Private events change nothing that an outsider receives, by any route (`GRP-9`).
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, fs};
 
 use osier_nostr::{Event, testing};
 use serde_json::{Value, json};
@@ -12,7 +12,7 @@ use crate::{
     relay::nips::document,
     support::{
         client::{Client, ids, now},
-        node::{Folder, Node, is_complete},
+        node::{Folder, Node, arg, is_complete},
         osier, wait_until,
     },
 };
@@ -298,4 +298,28 @@ fn a_node_with_groups_off_takes_no_group_event_before_its_first_sync() {
         client.count(&[json!({ "kinds": [1] })])["approximate"] != true
     });
     client.publish_all([&message]);
+}
+
+/// GRP-214.
+#[test]
+fn a_node_with_groups_off_shows_no_imported_group_that_has_no_record() {
+    let host = start(Folder::new());
+    host.until_status("lobby", is_complete);
+    let plain = Node::start_in(beside(&host));
+    plain.until_status("lobby", is_complete);
+    let mut listener = Client::connect(&plain);
+    listener.req("live", &[json!({ "limit": 0 })]);
+
+    let [secret, note] = [event(MEMBER, 9, &[]), testing::note(ADMIN, now(), "public")];
+    let file = host.data().join("group.jsonl");
+    fs::write(&file, [secret.json(), note.json()].join("\n")).unwrap();
+    host.ok(&["import", "lobby", &arg(&file)]);
+    let first = listener.expect("EVENT", "live");
+    assert_eq!(first[2]["id"], note.id().to_string());
+
+    // The host has groups off too after its restart.
+    for node in [plain.stop(), host.stop()].map(Node::start_in) {
+        let shown = found(&mut Client::connect(&node), &json!({}));
+        assert_eq!(shown, BTreeSet::from_iter(ids([&note])));
+    }
 }

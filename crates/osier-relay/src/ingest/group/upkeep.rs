@@ -33,6 +33,7 @@ impl GroupHost {
     }
 
     async fn upkeep(&self) {
+        self.give_notice().await;
         self.report_foreign_keys();
         release_postponed(&self.relay);
         let backlog = &mut *self.backlog.lock().await;
@@ -58,6 +59,16 @@ impl GroupHost {
         self.refresh(id).await;
     }
 
+    /// The operator may erase another key's records, and its groups' messages must then stay hidden (`GRP-214`).
+    async fn give_notice(&self) {
+        if let Some(notice) = self.groups.notice(self.relay.clock.now().wall)
+            && !self.groups.foreign_keys().is_empty()
+            && let Err(reason) = self.store(&[notice], None).await
+        {
+            tracing::debug!(reason = reason.text(), "cannot record that groups are on");
+        }
+    }
+
     /// Tells the operator why groups are hidden and `finish` is withheld (`NOS-61`).
     fn report_foreign_keys(&self) {
         let health = self.relay.osier.health("groups", "key");
@@ -68,7 +79,7 @@ impl GroupHost {
             "the store has groups of the relay key {key}, but this node's key is {}, so they \
              are hidden and EOSE does not say finish; copy relay.key from the node that hosts \
              them and restart. Only if that key is lost, `osier moderate remove key {key} --local` erases \
-             their rules for good; their messages then stay hidden only while relay.groups is on",
+             their rules for good; their messages stay hidden",
             self.groups.relay()
         ));
     }
