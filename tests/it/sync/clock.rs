@@ -1,6 +1,6 @@
 //! A wrong clock is temporary (`NOS-114`, `POL-42`). libfaketime gives a node one.
 
-use std::{env, fs, thread, time::Duration};
+use std::{env, thread, time::Duration};
 
 use osier_nostr::{Event, testing};
 use serde_json::json;
@@ -20,15 +20,19 @@ const DAY_S: u64 = 24 * 60 * 60;
 
 /// Runs a node for a moment with its clock ahead, and starts it again with the right one.
 fn after_a_moment_ahead(node: Node, offset: &str, meanwhile: impl FnOnce(&Node)) -> Node {
+    let ahead = start_ahead(node.stop(), offset, &[]);
+    meanwhile(&ahead);
+    Node::start_in(ahead.stop())
+}
+
+fn start_ahead(folder: Folder, offset: &str, settings: &[(&str, &str)]) -> Node {
     let library = env::var("OSIER_TEST_FAKETIME").expect("OSIER_TEST_FAKETIME names libfaketime");
-    let settings = [
+    let clock = [
         ("LD_PRELOAD", &*library),
         ("FAKETIME", offset),
         ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
     ];
-    let ahead = Node::start_with(node.stop(), &settings);
-    meanwhile(&ahead);
-    Node::start_in(ahead.stop())
+    Node::start_with(folder, &[&clock, settings].concat())
 }
 
 fn expiring(number: u64, in_s: u64) -> Event {
@@ -157,18 +161,14 @@ fn a_start_with_a_wrong_clock_ends_no_invite() {
 #[test]
 #[ignore = "needs libfaketime"]
 fn a_relay_member_who_was_added_a_week_ahead_can_be_removed() {
-    let node = Node::start();
-    fs::write(
-        node.data().join("osier.toml"),
-        "[relay]\nwrite = 'members'\n",
-    )
-    .unwrap();
+    let for_members = [("OSIER_RELAY_WRITE", "members")];
     let member = testing::pubkey(1).to_string();
-    let node = after_a_moment_ahead(node, "+7d", |ahead| {
-        ahead.ok(&["member", "add", &member]);
-    });
+    let ahead = start_ahead(Folder::new(), "+7d", &for_members);
+    ahead.ok(&["member", "add", &member]);
+
+    let node = Node::start_with(ahead.stop(), &for_members);
     assert!(node.ok(&["member", "ls"]).contains(&member));
     node.ok(&["member", "rm", &member]);
-    let node = Node::start_in(node.stop());
+    let node = Node::start_with(node.stop(), &for_members);
     assert!(!node.ok(&["member", "ls"]).contains(&member));
 }
