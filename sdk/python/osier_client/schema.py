@@ -741,6 +741,7 @@ class Topic(TypedDict):
     may_write: bool
     more_forks: NotRequired[int]
     name: str
+    offloaded: NotRequired[bool]
     own_seq: int
     owned: bool
     owner: Hex

@@ -1157,6 +1157,8 @@ export interface components {
             more_forks?: number;
             /** @description Not unique. */
             name: string;
+            /** @description Present while some of this node's entries are in a bucket, and not on its disk. */
+            offloaded?: boolean;
             /**
              * Format: int64
              * @description How many entries this node itself has written.
