@@ -160,15 +160,21 @@ fn a_start_with_a_wrong_clock_ends_no_invite() {
 /// `ACC-2`.
 #[test]
 #[ignore = "needs libfaketime"]
-fn a_relay_member_who_was_added_a_week_ahead_can_be_removed() {
+fn a_relay_member_who_was_added_a_week_ahead_can_be_removed_and_added() {
     let for_members = [("OSIER_RELAY_WRITE", "members")];
     let member = testing::pubkey(1).to_string();
     let ahead = start_ahead(Folder::new(), "+7d", &for_members);
     ahead.ok(&["member", "add", &member]);
+    let lists =
+        |node: &Node| Client::connect(node).count(&[json!({ "kinds": [13_534] })])["count"].clone();
+    wait_until("the member is listed", || lists(&ahead) == 1);
 
     let node = Node::start_with(ahead.stop(), &for_members);
     assert!(node.ok(&["member", "ls"]).contains(&member));
     node.ok(&["member", "rm", &member]);
+    wait_until("the outdated list is gone", || lists(&node) == 0);
     let node = Node::start_with(node.stop(), &for_members);
     assert!(!node.ok(&["member", "ls"]).contains(&member));
+    node.ok(&["member", "add", &member]);
+    assert!(node.ok(&["member", "ls"]).contains(&member));
 }

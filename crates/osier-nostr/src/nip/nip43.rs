@@ -32,6 +32,9 @@ const RECORD: EventKind = EventKind::new(30_078);
 const REVOKED: &str = "osier/invite-revoked";
 const T: Letter = Letter::new(b't').expect("a letter");
 
+/// A list that is dated further ahead would not be served.
+const LIST_LEAD_MAX_S: u64 = 24 * 60 * 60;
+
 /// Matches the relay's events that make up the [`Roster`].
 pub fn roster_filters(relay: PublicKey) -> [Filter; 2] {
     let own = Filter::default().with_authors([relay]);
@@ -113,6 +116,8 @@ impl Roster {
 
     /// The member list to publish, unless `published` is up to date. It follows who has access, so
     /// it has the keys that moderators have allowed and lacks those that they have banned.
+    ///
+    /// No version can replace one that a wrong clock has dated far ahead (`NOS-208`). Its deletion is returned instead.
     pub fn list(
         &self,
         lists: &Lists,
@@ -129,7 +134,15 @@ impl Roster {
         let is_due = published.map_or(!members.is_empty(), |published| {
             published.tags() != list.tags
         });
-        (has_news && is_due).then_some(list)
+        let draft = match published {
+            Some(published) if at > now.after(LIST_LEAD_MAX_S) => protected(
+                EventKind::DELETION,
+                now,
+                [("e", published.id().to_string())],
+            ),
+            _ => list,
+        };
+        (has_news && is_due).then_some(draft)
     }
 }
 

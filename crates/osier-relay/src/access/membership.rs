@@ -178,25 +178,29 @@ impl Relay {
     ) -> Result<bool, Reason> {
         let _changing = self.membership.changing.lock().await;
         let uses_max = self.settings().server.invite_uses_max;
-        let draft = {
+        let now = self.clock.now().wall;
+        let (draft, is_used_up) = {
             let roster = self.membership.roster.read();
             if roster.contains(&key) == (kind == nip43::ADD) {
                 return Ok(false);
             }
-            if invite.is_some_and(|invite| !roster.can_redeem(&invite, &key, uses_max)) {
-                return Err(bad_code("is used up"));
-            }
-            roster.change(kind, key, invite.as_ref(), self.clock.now().wall)
+            let is_used_up =
+                invite.is_some_and(|invite| !roster.can_redeem(&invite, &key, uses_max));
+            (roster.change(kind, key, invite.as_ref(), now), is_used_up)
         };
-        let latest = self.clock.now().wall.after(limit::MEMBER_CHANGE_LEAD_S);
+        let latest = now.after(limit::MEMBER_CHANGE_LEAD_S);
         // No burst of changes gets this far ahead.
-        if kind == nip43::ADD && draft.created_at > latest.after(10 * limit::MEMBER_CHANGE_LEAD_S) {
+        let follows_wrong_clock = draft.created_at > latest.after(10 * limit::MEMBER_CHANGE_LEAD_S);
+        if follows_wrong_clock && invite.is_some() {
             return Err(Reason::new(
                 Prefix::Restricted,
-                "this key's removal is dated in the future; it cannot join before that time",
+                "this key's removal is dated in the future, so no invite code admits it; ask the operator to add it",
             ));
         }
-        if kind == nip43::ADD && draft.created_at > latest {
+        if is_used_up {
+            return Err(bad_code("is used up"));
+        }
+        if kind == nip43::ADD && draft.created_at > latest && !follows_wrong_clock {
             return Err(Reason::new(
                 Prefix::RateLimited,
                 "this key has joined too often; wait a minute",
