@@ -88,7 +88,11 @@ fn run(out: Output, cli: Cli) -> Result {
     for warning in layers.unknown_variables() {
         out.note(format!("osier: {}", Failure::from(warning)));
     }
-    let config = Config::from_layers(&layers)?;
+    let mut config = Config::from_layers(&layers)?;
+    // Imported group events stay private only if the relay's key says that groups are on (`GRP-214`).
+    if config.relay.groups && imports_events(&command) {
+        config = Config::for_node(&out, &layers)?;
+    }
     log_to_stderr(out, &command, &config.log, cli.global.verbose);
     // File times lag behind the clock, by up to two seconds on some file systems.
     let started = SystemTime::now() - Duration::from_secs(2);
@@ -100,6 +104,14 @@ fn run(out: Output, cli: Cli) -> Result {
     let ended = dispatch(&context, layers, command);
     osier_fs::hand_to_owner(&context.config.data_dir, started);
     ended
+}
+
+const fn imports_events(command: &Command) -> bool {
+    use args::NostrCommand::{Mirror, Pull, Sync};
+    matches!(
+        command,
+        Command::Import(_) | Command::Nostr(Pull(_) | Sync(_) | Mirror(_))
+    )
 }
 
 fn dispatch(context: &Context, layers: Layers, command: Command) -> Result {

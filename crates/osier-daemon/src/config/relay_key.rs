@@ -21,7 +21,7 @@ pub const RELAY_KEY_FILE: &str = "relay.key";
 
 impl Config {
     /// Like `from_layers`, but creates the relay's key if it is needed and none is configured.
-    pub(crate) fn for_node(reporter: &dyn Reporter, layers: &Layers) -> Result<Self, DaemonError> {
+    pub fn for_node(reporter: &dyn Reporter, layers: &Layers) -> Result<Self, DaemonError> {
         let mut config = Self::from_layers(layers)?;
         if config.needs_relay_key() && config.relay.relay_key.is_none() {
             let path = config.default_key_file();

@@ -1,6 +1,6 @@
 //! Private events change nothing that an outsider receives, by any route (`GRP-9`).
 
-use std::{collections::BTreeSet, fs};
+use std::{collections::BTreeSet, fs, path::Path};
 
 use osier_nostr::{Event, testing};
 use serde_json::{Value, json};
@@ -16,6 +16,9 @@ use crate::{
         osier, wait_until,
     },
 };
+
+/// Makes a node create the relay's key, with groups off.
+const WITH_KEY: [(&str, &str); 1] = [("OSIER_RELAY_WRITE", "members")];
 
 const WORDS: [&str; 3] = ["4711", "acme", "merger"];
 
@@ -226,7 +229,7 @@ fn a_private_message_is_reposted_only_in_its_group() {
 /// GRP-213.
 #[test]
 fn a_node_with_groups_off_shows_no_group_of_another_node() {
-    let host = start(Folder::new());
+    let host = Node::start_with(Folder::new(), &WITH_KEY);
     host.until_status("lobby", is_complete);
     let search = [("OSIER_RELAY_SEARCH", "true")];
     let plain = Node::start_with(beside(&host), &search);
@@ -243,6 +246,7 @@ fn a_node_with_groups_off_shows_no_group_of_another_node() {
 
     let mut listener = Client::connect(&plain);
     listener.req("live", &[json!({ "limit": 0 })]);
+    let host = start(host.stop());
     let secret = event(MEMBER, 9, &[]);
     let note = testing::note(ADMIN, now(), "public");
     create(&host, &[&["private"]]).publish_all([&secret, &note]);
@@ -282,7 +286,7 @@ fn a_node_with_groups_off_shows_no_group_of_another_node() {
 /// GRP-213.
 #[test]
 fn a_node_with_groups_off_takes_no_group_event_before_its_first_sync() {
-    let host = start(Folder::new());
+    let host = Node::start_with(Folder::new(), &WITH_KEY);
     host.until_status("lobby", is_complete);
     let folder = beside(&host);
     let stopped = host.stop();
@@ -300,26 +304,42 @@ fn a_node_with_groups_off_takes_no_group_event_before_its_first_sync() {
     client.publish_all([&message]);
 }
 
+/// A file with a group's message, and the note that follows it.
+fn group_file(directory: &Path) -> (String, Event) {
+    let [secret, note] = [event(MEMBER, 9, &[]), testing::note(ADMIN, now(), "public")];
+    let file = directory.join("group.jsonl");
+    fs::write(&file, [secret.json(), note.json()].join("\n")).expect("a file");
+    (arg(&file), note)
+}
+
+fn assert_shows_only(node: &Node, note: &Event) {
+    let shown = found(&mut Client::connect(node), &json!({}));
+    assert_eq!(shown, BTreeSet::from_iter(ids([note])));
+}
+
 /// GRP-214.
 #[test]
-fn a_node_with_groups_off_shows_no_imported_group_that_has_no_record() {
+fn a_group_that_is_imported_before_the_first_start_stays_hidden_with_groups_off() {
+    let (folder, files) = (Folder::new(), tempfile::tempdir().unwrap());
+    let (file, note) = group_file(files.path());
+    let mut import = osier(&folder.path());
+    import.env("OSIER_RELAY_GROUPS", "true");
+    let imported = import.args(["import", "lobby", &file]).output().unwrap();
+    assert!(imported.status.success(), "{imported:?}");
+    assert_shows_only(&Node::start_in(folder), &note);
+}
+
+/// GRP-214.
+#[test]
+fn a_group_that_is_imported_at_a_node_with_groups_off_stays_hidden() {
     let host = start(Folder::new());
     host.until_status("lobby", is_complete);
     let plain = Node::start_in(beside(&host));
-    plain.until_status("lobby", is_complete);
-    let mut listener = Client::connect(&plain);
-    listener.req("live", &[json!({ "limit": 0 })]);
-
-    let [secret, note] = [event(MEMBER, 9, &[]), testing::note(ADMIN, now(), "public")];
-    let file = host.data().join("group.jsonl");
-    fs::write(&file, [secret.json(), note.json()].join("\n")).unwrap();
-    host.ok(&["import", "lobby", &arg(&file)]);
-    let first = listener.expect("EVENT", "live");
-    assert_eq!(first[2]["id"], note.id().to_string());
-
-    // The host has groups off too after its restart.
-    for node in [plain.stop(), host.stop()].map(Node::start_in) {
-        let shown = found(&mut Client::connect(&node), &json!({}));
-        assert_eq!(shown, BTreeSet::from_iter(ids([&note])));
-    }
+    wait_until("it knows that groups are on", || {
+        plain.ok(&["status"]).contains("relay.groups is off")
+    });
+    let (file, note) = group_file(&plain.data());
+    plain.ok(&["import", "lobby", &file]);
+    assert_shows_only(&plain, &note);
+    assert_shows_only(&Node::start_in(plain.stop()), &note);
 }

@@ -59,14 +59,23 @@ impl GroupHost {
         self.refresh(id).await;
     }
 
-    /// The operator may erase another key's records, and its groups' messages must then stay hidden (`GRP-214`).
+    /// Group events can be imported at another node, and outlive the records of a lost key (`GRP-214`).
     async fn give_notice(&self) {
         if let Some(notice) = self.groups.notice(self.relay.clock.now().wall)
-            && !self.groups.foreign_keys().is_empty()
+            && self.is_complete()
+            && (!self.groups.foreign_keys().is_empty() || self.has_other_nodes().await)
             && let Err(reason) = self.store(&[notice], None).await
         {
             tracing::debug!(reason = reason.text(), "cannot record that groups are on");
         }
+    }
+
+    async fn has_other_nodes(&self) -> bool {
+        let Ok(topic) = self.records_topic() else {
+            return false;
+        };
+        let state = topic.info().await.ok().and_then(|info| info.state);
+        state.is_some_and(|state| !state.providers.is_empty())
     }
 
     /// Tells the operator why groups are hidden and `finish` is withheld (`NOS-61`).
@@ -169,9 +178,9 @@ pub(crate) async fn upkeep_while_off(relay: Arc<Relay>) {
         release_postponed(&relay);
         if elsewhere.is_known() {
             health.warn(
-                "other nodes host groups and relay.groups is off here, so this node neither shows nor takes \
-                 events with an h tag, and EOSE does not say finish; copy relay.key from such a node, turn \
-                 relay.groups on and restart, or set listen_relay to \"off\"",
+                "this relay has had groups on, and relay.groups is off here, so this node neither shows nor takes \
+                 events with an h tag, and EOSE does not say finish; turn relay.groups on, with the relay.key \
+                 of the relay's other nodes, and restart, or set listen_relay to \"off\"",
             );
         }
         sleep(UPKEEP_INTERVAL).await;
