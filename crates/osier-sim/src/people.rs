@@ -248,7 +248,7 @@ impl World {
         let (Some(link), Some(new)) = (link, self.any_device_outside()) else {
             return;
         };
-        if may_be_lost && new != old && self.rng.people.chance(50) {
+        if may_be_lost && new != old && self.rng.people.chance(50) && !self.has_last_roster(old) {
             self.retire(old);
         }
         let join = self.prepare_join(new, &link);
