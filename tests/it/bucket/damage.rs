@@ -3,11 +3,15 @@
 
 use std::{fs, net::TcpListener, path::Path};
 
+use serde_json::Value;
+
 use super::{TOPIC, archive_in};
 use crate::support::{
     fails, json,
     node::{Folder, Node, arg, is_complete, lines},
-    ok, run, wait_until,
+    ok,
+    program::Program,
+    run, wait_until,
 };
 
 const SETTINGS: [(&str, &str); 2] = [
@@ -97,6 +101,47 @@ fn a_vanished_bucket_ends_the_vouching_until_it_is_back() {
 
     fs::rename(&elsewhere, &bucket).unwrap();
     owner.until_status(TOPIC, is_complete);
+}
+
+/// `TIE-2`, and the repair that the manual gives.
+#[test]
+fn nodes_whose_bucket_is_gone_are_not_complete_until_they_have_fetched_everything_again() {
+    let scratch = tempfile::tempdir().unwrap();
+    let url = arg(&scratch.path().join("bucket"));
+    let owner = Node::start_with(offloaded_to(Path::new(&url)), &SETTINGS);
+    let ticket = owner.ticket(TOPIC);
+    let whole = Node::joined(&Program::present(), &ticket, "archive");
+    owner.ok(&["grant", TOPIC, &whole.id()]);
+    whole.until_status(TOPIC, is_complete);
+    let folder = Folder::new();
+    ok(&folder.path(), &["topic", "join", &ticket]);
+    let member = Node::start_with(folder, &SETTINGS);
+    member.ok(&[
+        "topic", "join", &ticket, "--role", "replay", "--bucket", &url,
+    ]);
+    member.until_status(TOPIC, |status| status["offloaded"] == true);
+    let history = whole.ok(&["export", TOPIC]);
+
+    let stopped = [member.stop(), owner.stop()];
+    fs::remove_dir_all(&url).unwrap();
+    for (folder, role) in stopped.into_iter().zip(["peer", "archive"]) {
+        let node = Node::start_with(folder, &SETTINGS);
+        node.join_as(&whole.ticket(TOPIC), "replay");
+        node.until_status(TOPIC, |status| {
+            let has_synced = |row: &Value| row["node"] == whole.id() && row["outcome"] == "drained";
+            status["providers"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .any(has_synced)
+                && status["phase"] == "failed"
+                && status["status"]["next_step"]["action"] == "repair_bucket"
+        });
+        node.ok(&["topic", "leave", TOPIC, "--delete-history"]);
+        node.join_as(&whole.ticket(TOPIC), role);
+        node.until_status(TOPIC, is_complete);
+        assert_eq!(node.ok(&["export", TOPIC]), history);
+    }
 }
 
 #[test]

@@ -187,8 +187,8 @@ impl Offloader {
         let history = self.buckets.problems.health(PART, Some(topic), "history");
         if is_unreadable {
             history.fail(format_args!(
-                "some entries were only in the bucket, and it has lost them, so this node does not \
-                 vouch for the history; {}",
+                "some entries are only in the bucket, and are missing there, so this node does not \
+                 vouch for the history; if the bucket was moved, put it back, or else {}",
                 self.buckets.advice.repair_bucket
             ));
         } else {

@@ -217,6 +217,13 @@ impl Commits {
         self.is_unreadable
     }
 
+    /// Why the topic has failed, whatever its providers say (`STO-230`, `TIE-2`).
+    pub(super) fn local_fault(&self) -> Option<&str> {
+        let unreadable = "some entries are only in a bucket, and are missing there";
+        self.lack_of_room()
+            .or(self.is_unreadable.then_some(unreadable))
+    }
+
     pub(super) const fn newest(&self) -> Option<OrderKey> {
         self.newest
     }

@@ -59,7 +59,7 @@ pub(super) fn run(base: &mut Base, completion: &mut Completion, cx: &mut Context
         .fallback(base, &completion.history, &facts, &verdict);
     let was_complete = completion.is_complete();
     let was_stuck = completion.is_stuck(base);
-    if base.commits.lack_of_room().is_some() {
+    if base.commits.local_fault().is_some() {
         let failed = Verdict::Failed {
             failure: Failure::Exhausted,
             reasons: Vec::new(),

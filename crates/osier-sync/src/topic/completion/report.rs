@@ -280,7 +280,7 @@ impl Completion {
         if self.is_failed() {
             return (Report::Failed, Vec::new());
         }
-        let refusal = base.commits.lack_of_room().map(|cause| {
+        let local_fault = base.commits.local_fault().map(|cause| {
             (
                 base.me,
                 DegradedReason::LocalDisk {
@@ -292,7 +292,7 @@ impl Completion {
             .iter()
             .map(|(node, reason)| (*node, self.degraded_reason(base, *node, reason)))
             .chain(self.buckets.failures(base, &self.history))
-            .chain(refusal)
+            .chain(local_fault)
             .collect();
         (
             Report::Failed,
