@@ -233,3 +233,34 @@ fn a_server_that_offloads_its_space_keeps_all_of_a_new_topic() {
     });
     assert_eq!(server.state("later")["role"], "archive");
 }
+
+/// CLO-18: it would stop being the server, and delete old entries.
+#[test]
+fn a_server_without_a_bucket_cannot_become_a_replay_node() {
+    let Club { server, owner } = Club::found();
+    deliver(&owner, &server, "hello");
+    let bucket = tempfile::tempdir().unwrap();
+    let space = server.ok(&["space", "ticket", "club"]);
+    let topic = server.ticket("general");
+    let assert_refused = |noun, ticket: &str, role| {
+        let join = [
+            noun,
+            "join",
+            ticket.trim(),
+            "--role",
+            role,
+            "--delete-history",
+        ];
+        let (_, said) = fails(&server.data(), &join);
+        assert!(said.contains("count on it to keep"), "{said}");
+    };
+    assert_refused("topic", &topic, "replay");
+    server.ok(&["archive", "club", &arg(bucket.path())]);
+    assert_refused("space", &space, "replay");
+    server.ok(&["archive", "general", &arg(bucket.path())]);
+    assert_refused("space", &space, "light");
+    for name in ["club", "general"] {
+        assert_eq!(server.state(name)["role"], "archive");
+    }
+    owner.ok(&["space", "invite", "club"]);
+}

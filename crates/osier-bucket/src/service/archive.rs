@@ -244,6 +244,11 @@ impl TopicBuckets {
         Ok(self.access_list()?.buckets(&self.ticket))
     }
 
+    /// Whether this node uploads the topic while it has this handle's role.
+    pub fn has_destination(&self) -> Result<bool> {
+        Ok(self.destination()?.is_some())
+    }
+
     pub(super) fn destination(&self) -> Result<Option<Destination>> {
         self.buckets.destination(self.id(), self.role())
     }

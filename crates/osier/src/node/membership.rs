@@ -179,6 +179,9 @@ impl Osier {
             .as_ref()
             .map(|known| JoinRole::new(known.role, demand.is_some()));
         let role = plan.role.or(known_role).unwrap_or(self.inner.defaults.role);
+        if let Some(known) = &known {
+            Topic::new(&self.inner, known)?.check_role_of_archive(role)?;
+        }
         let record = self.record(ticket, role, plan, known.as_ref())?;
         let topic = Topic::new(&self.inner, &record)?;
         // Every tab of a browser joins when it loads, which must not end the streams of the others.

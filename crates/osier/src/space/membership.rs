@@ -71,13 +71,44 @@ impl Osier {
             Err(Error::NoSpace(_)) => return Ok(()),
             known => known?,
         };
-        for topic in known.topics_in_its_role()? {
+        let changing = known.topics_in_its_role()?;
+        for topic in changing.iter().chain([&known.control]) {
+            topic.check_role_of_archive(role)?;
+        }
+        for topic in changing {
             if topic.join_role()? != role {
                 self.join_with(&topic.ticket, JoinOptions::of(Some(role), false))
                     .await?;
             }
         }
         Ok(())
+    }
+}
+
+impl Topic {
+    /// Refuses a role in which a closed space's archive would stop keeping everything (`CLO-18`).
+    pub(crate) fn check_role_of_archive(&self, role: JoinRole) -> Result<()> {
+        if role.reported() != Role::Replay
+            || self.join_role()? == role
+            || !self.is_archived_by_roster()?
+        {
+            return Ok(());
+        }
+        let as_replay = self.inner.buckets.topic(self.ticket.clone(), Role::Replay);
+        if role != JoinRole::Light && as_replay.has_destination()? {
+            return Ok(());
+        }
+        Err(Error::invalid(format!(
+            "this node is an archive of a closed space, whose members count on it to keep all of {:?}; to offload, \
+             first archive that topic to a bucket by its URL, and then take the role replay",
+            self.name()
+        )))
+    }
+
+    /// Whether a closed space's roster lists this node as an archive.
+    fn is_archived_by_roster(&self) -> Result<bool> {
+        let log = self.roster_log()?;
+        Ok(log.is_some_and(|log| log.roster().archives().contains_key(&self.inner.id())))
     }
 }
 
@@ -105,10 +136,7 @@ impl Space {
     /// bucket for a new one yet, so as a replay node it would delete that topic's old entries.
     fn role_in_new_topic(&self) -> Result<JoinRole> {
         let role = self.join_role()?;
-        let log = self.control.roster_log()?;
-        let is_archive =
-            log.is_some_and(|log| log.roster().archives().contains_key(&self.node.id()));
-        if is_archive && role.reported() == Role::Replay {
+        if self.control.is_archived_by_roster()? && role.reported() == Role::Replay {
             return Ok(JoinRole::Replica(Role::Archive));
         }
         Ok(role)
