@@ -137,6 +137,7 @@ fn nodes_whose_bucket_is_gone_are_not_complete_until_they_have_fetched_everythin
                 && status["phase"] == "failed"
                 && status["status"]["next_step"]["action"] == "repair_bucket"
         });
+        assert!(!node.ok(&["status", TOPIC]).contains("Everything up to"));
         node.ok(&["topic", "leave", TOPIC, "--delete-history"]);
         node.join_as(&whole.ticket(TOPIC), role);
         node.until_status(TOPIC, is_complete);

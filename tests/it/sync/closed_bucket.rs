@@ -236,7 +236,7 @@ fn a_server_that_offloads_its_space_keeps_all_of_a_new_topic() {
 
 /// CLO-18: it would stop being the server, and delete old entries.
 #[test]
-fn a_server_without_a_bucket_cannot_become_a_replay_node() {
+fn a_server_takes_no_other_role_except_to_offload() {
     let Club { server, owner } = Club::found();
     deliver(&owner, &server, "hello");
     let bucket = tempfile::tempdir().unwrap();
@@ -259,6 +259,7 @@ fn a_server_without_a_bucket_cannot_become_a_replay_node() {
     assert_refused("space", &space, "replay");
     server.ok(&["archive", "general", &arg(bucket.path())]);
     assert_refused("space", &space, "light");
+    assert_refused("space", &space, "peer");
     for name in ["club", "general"] {
         assert_eq!(server.state(name)["role"], "archive");
     }

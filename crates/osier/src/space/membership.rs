@@ -86,21 +86,22 @@ impl Osier {
 }
 
 impl Topic {
-    /// Refuses a role in which a closed space's archive would stop keeping everything (`CLO-18`).
+    /// Refuses a role in which a closed space's archive would stop serving the space (`CLO-18`).
     pub(crate) fn check_role_of_archive(&self, role: JoinRole) -> Result<()> {
-        if role.reported() != Role::Replay
+        if role.reported() == Role::Archive
             || self.join_role()? == role
             || !self.is_archived_by_roster()?
         {
             return Ok(());
         }
         let as_replay = self.inner.buckets.topic(self.ticket.clone(), Role::Replay);
-        if role != JoinRole::Light && as_replay.has_destination()? {
+        if role == JoinRole::Replica(Role::Replay) && as_replay.has_destination()? {
             return Ok(());
         }
         Err(Error::invalid(format!(
-            "this node is an archive of a closed space, whose members count on it to keep all of {:?}; to offload, \
-             first archive that topic to a bucket by its URL, and then take the role replay",
+            "this node is an archive of a closed space, whose members count on it to keep and confirm all of {:?}, so \
+             it needs the role archive; it can take the role replay only to offload, once that topic was archived by \
+             a bucket's URL, for which the setting bucket.url is not enough",
             self.name()
         )))
     }

@@ -21,7 +21,7 @@ pub(crate) fn detail(
     let as_of = completion.synced().and_then(|synced| synced.as_of);
     let complete_until = if completion.is_complete() {
         Some(completion.history.ledger().proven_until(now.wall))
-    } else if base.commits.is_whole() {
+    } else if base.commits.is_whole() && !base.commits.is_unreadable() {
         // The bucket of an older release has no checkpoint.
         completion.history.complete_until(base).or(as_of)
     } else {
