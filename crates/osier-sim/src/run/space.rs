@@ -37,14 +37,15 @@ pub(super) fn repair(world: &mut World) -> Vec<Core> {
     // Another device of the owner may have removed the first.
     take_retractions_of(world, founder);
     let rejoin = world.prepare_join(founder, &world.owners_link());
-    insist(world, &rejoin);
+    insist(world, &rejoin, |_| true);
     for liar in world.nodes_honest()..world.node_count() {
         let id = world.node_id(liar);
-        if world
-            .roster(founder)
-            .is_some_and(|log| log.roster().archives().contains_key(&id))
-        {
-            insist(world, &request(Change::RemoveArchive(id)));
+        let is_archive = |world: &World| {
+            let log = world.roster(founder);
+            log.is_some_and(|log| log.roster().archives().contains_key(&id))
+        };
+        if is_archive(world) {
+            insist(world, &request(Change::RemoveArchive(id)), is_archive);
         }
     }
     agree(world);
@@ -111,7 +112,7 @@ fn agree(world: &mut World) {
 }
 
 /// A server that has lost data, or waits for a liar that has left, makes no change until the owner names one again.
-fn insist(world: &mut World, what: &RosterCommand) {
+fn insist(world: &mut World, what: &RosterCommand, is_needed: impl Fn(&World) -> bool) {
     let founder = world.knobs.founder();
     if world.checks.rosters.has_lost_server() || world.checks.has_liars() {
         if world.attempt(founder, what).is_ok() {
@@ -119,7 +120,10 @@ fn insist(world: &mut World, what: &RosterCommand) {
         }
         replace_server(world);
     }
-    world.must(founder, what);
+    // An attempt without an answer may have taken effect, so the owner looks first.
+    if is_needed(world) {
+        world.must(founder, what);
+    }
 }
 
 fn replace_server(world: &mut World) {
