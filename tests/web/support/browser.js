@@ -52,6 +52,9 @@ const QUIET_PREFERENCES = {
   "toolkit.telemetry.unified": false,
 };
 
+/** Firefox's bits for a pointer: 1 is coarse, 2 is fine, and 4 hovers. */
+const POINTERS = { finger: 1, mouse: 2 | 4 };
+
 /** @type {WeakSet<BrowserContext>} */
 const mayViolate = new WeakSet();
 
@@ -112,6 +115,8 @@ function launchFirefox(options) {
       ...QUIET_PREFERENCES,
       // Playwright's own option has no effect here.
       "ui.systemUsesDarkTheme": options.colorScheme === "dark" ? 1 : 0,
+      // Without a display, Firefox tells pages that nothing can hover.
+      "ui.primaryPointerCapabilities": options.hasTouch ? POINTERS.finger : POINTERS.mouse,
       ...options.firefoxUserPrefs,
     },
   });
