@@ -92,7 +92,7 @@ impl World {
         let leak = match sent {
             Sent::First(Message::Refuse(_)) => None,
             // A former server offers its entries to the present one, and hears only which of them are wanted.
-            Sent::First(Message::Want(_)) if shown.was_sequencer(peer) => None,
+            Sent::First(Message::Want(_)) if self.checks.rosters.has_had_server(peer) => None,
             _ if is_successor(shown) || is_successor(stored) => None,
             Sent::Gossip(bytes) => {
                 (is_excluded(topic) || has_excluded_text(bytes)).then_some("gossip")

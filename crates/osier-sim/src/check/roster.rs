@@ -100,6 +100,12 @@ impl Rosters {
         self.first_shown[&record]
     }
 
+    /// Whether the space has ever had this server, also on a branch that was dropped.
+    pub(super) fn has_had_server(&self, server: NodeId) -> bool {
+        let mut records = self.shown.values().flat_map(BTreeMap::values);
+        records.any(|record| matches!(record.body(), Body::Term(_)) && record.signer() == server)
+    }
+
     /// Whether a node has shown anything that a device has asked for, such as its join.
     pub(super) fn has_shown_request(&self, node: NodeIndex, device: NodeId) -> bool {
         let records = self.shown.get(&node).into_iter().flat_map(BTreeMap::values);
