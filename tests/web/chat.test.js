@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 import axe from "axe-core";
 import { Osier } from "../../sdk/typescript/dist/index.js";
 import { Archive, binary } from "./support/archive.js";
-import { visitor } from "./support/browser.js";
+import { chromiumOnly, visitor } from "./support/browser.js";
 import {
   follow,
   openChat,
@@ -527,7 +527,9 @@ function takesTapAfterClosing(button) {
   });
 }
 
-test("the chat under a finger", LIMIT, async (t) => {
+const TOUCH = chromiumOnly("a tap by Firefox's protocol gives a page no events");
+
+test("the chat under a finger", TOUCH, async (t) => {
   const { node } = await Archive.of(t, 0);
   const club = await node.createSpace("club", { closed: true });
   const general = await club.createTopic("general");
