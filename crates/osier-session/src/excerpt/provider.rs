@@ -227,7 +227,9 @@ impl Session for ExcerptProvider {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        (!self.is_over()).then(|| self.channel.liveness.timeout_at(true))
+        // The client says nothing while the answer arrives, and a slow link can hold up the next batch for long.
+        let expects_message = !matches!(self.state, State::Sending { .. });
+        (!self.is_over()).then(|| self.channel.liveness.timeout_at(expects_message))
     }
 
     fn poll(&mut self) -> Option<SessionOutput> {
