@@ -82,10 +82,6 @@ pub(crate) const COVERED_SPANS_MAX: usize = 256;
 /// Bodies dropped from the log per transaction. Other writes wait for it.
 pub(crate) const DROP_STEP_ITEMS: usize = 512;
 
-/// Seconds that an event may always be ahead of its entry. Well above the usual publishing limits,
-/// so that nodes with different ones agree. Over it: the event is postdated (`NOS-208`).
-pub(crate) const POSTDATED_AFTER_S_MIN: u64 = 86_400;
-
 /// Seconds added to a larger publishing limit, in case the clock steps back between accepting an
 /// event and writing its entry.
 pub(crate) const CLOCK_STEP_S: u64 = 3_600;

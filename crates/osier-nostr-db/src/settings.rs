@@ -37,7 +37,7 @@ impl Settings {
     /// How many seconds an event may be ahead of its entry before it counts as postdated.
     pub(crate) fn postdated_after_s(&self) -> u64 {
         let accepted = self.newest_s.saturating_add(limit::CLOCK_STEP_S);
-        accepted.max(limit::POSTDATED_AFTER_S_MIN)
+        accepted.max(osier_nostr::limit::POSTDATED_AFTER_S_MIN)
     }
 }
 

@@ -85,6 +85,10 @@ pub const AUTH_GRACE_MS: u64 = 1_000;
 /// Bytes of a request to join or leave, which anyone may send. Over it: `invalid:`.
 pub const MEMBER_REQUEST_BYTES_MAX: usize = 2 * 1024;
 
+/// Seconds that an event may always be ahead of its entry. Well above the usual publishing limits,
+/// so that nodes with different ones agree. Over it: the event is postdated (`NOS-208`).
+pub const POSTDATED_AFTER_S_MIN: u64 = 86_400;
+
 /// Members named in the published list (NIP-43): what fits into one event. Further ones have access
 /// all the same.
 pub const MEMBER_LIST_MAX: usize = 3_000;

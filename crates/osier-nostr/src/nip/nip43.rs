@@ -32,9 +32,6 @@ const RECORD: EventKind = EventKind::new(30_078);
 const REVOKED: &str = "osier/invite-revoked";
 const T: Letter = Letter::new(b't').expect("a letter");
 
-/// A list that is dated further ahead would not be served.
-const LIST_LEAD_MAX_S: u64 = 24 * 60 * 60;
-
 /// Matches the relay's events that make up the [`Roster`].
 pub fn roster_filters(relay: PublicKey) -> [Filter; 2] {
     let own = Filter::default().with_authors([relay]);
@@ -114,11 +111,11 @@ impl Roster {
         protected(kind, at, [("p", key.to_string())].into_iter().chain(invite))
     }
 
-    /// The member list to publish, unless `published` is up to date. It follows who has access, so
-    /// it has the keys that moderators have allowed and lacks those that they have banned.
+    /// The event that brings the `published` member list up to date, if it is not. The list follows who
+    /// has access, so it has the keys that moderators have allowed and lacks those that they have banned.
     ///
-    /// No version can replace one that a wrong clock has dated far ahead (`NOS-208`). Its deletion is returned instead.
-    pub fn list(
+    /// No version can replace one that a wrong clock has dated far ahead (`NOS-208`), so that one is deleted.
+    pub fn list_update(
         &self,
         lists: &Lists,
         published: Option<&Event>,
@@ -135,7 +132,7 @@ impl Roster {
             published.tags() != list.tags
         });
         let draft = match published {
-            Some(published) if at > now.after(LIST_LEAD_MAX_S) => protected(
+            Some(published) if at > now.after(limit::POSTDATED_AFTER_S_MIN) => protected(
                 EventKind::DELETION,
                 now,
                 [("e", published.id().to_string())],
@@ -269,11 +266,11 @@ mod tests {
                 [false, true, true]
             );
             let list = roster
-                .list(&Lists::default(), None, Seconds::ZERO)
+                .list_update(&Lists::default(), None, Seconds::ZERO)
                 .unwrap()
                 .sign(&key(9));
             assert_eq!(
-                roster.list(&Lists::default(), Some(&list), Seconds::ZERO),
+                roster.list_update(&Lists::default(), Some(&list), Seconds::ZERO),
                 None
             );
             // Our clock is behind that of the removal.

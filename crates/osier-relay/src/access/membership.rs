@@ -219,13 +219,13 @@ impl Relay {
             .with_kinds([nip43::LIST]);
         let published = block_in_place(|| self.newest_stored(own, lists));
         let published = published.map_err(|error| index_failure(&error))?;
-        let list = self.membership.roster.read().list(
+        let update = self.membership.roster.read().list_update(
             &self.index.lists(),
             published.as_ref(),
             self.clock.now().wall,
         );
-        if let Some(list) = list {
-            self.signer.publish(&list).await?;
+        if let Some(update) = update {
+            self.signer.publish(&update).await?;
         }
         Ok(())
     }
