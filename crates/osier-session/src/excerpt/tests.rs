@@ -11,6 +11,7 @@ use osier_view::{Source, is_message};
 use super::*;
 use crate::{
     ClientEnd, CutReason, Fault, Message, RequestKind, Session, SessionOutput, Violation,
+    limit::{PEER_SILENT, PEER_STALLED},
     testing::{MemorySource, PairConfig},
 };
 
@@ -317,4 +318,21 @@ fn messages_travel_only_if_the_client_has_others_or_other_text() {
         };
         assert!(excerpt.messages().values().eq(&served[3..]));
     }
+}
+
+#[test]
+fn a_provider_waits_for_a_slow_link_to_take_its_answer() {
+    let config = PairConfig::new(&MemorySource::new(1), &MemorySource::with(2, &history()));
+    let now = Instant::START;
+    let query = Query::Messages(newest(50));
+    let mut client =
+        ExcerptSession::new(config.client_config(), query, RequestKind::Excerpt, now).unwrap();
+    let [Message::Hello(hello), extent] = &sent(&mut client)[..] else {
+        panic!("the request is two messages");
+    };
+    let mut provider = ExcerptProvider::accept(config.provider_config(), hello, now).unwrap();
+    assert_eq!(provider.deadline(), Some(now.after(PEER_SILENT)));
+
+    provider.handle(extent.clone(), now);
+    assert_eq!(provider.deadline(), Some(now.after(PEER_STALLED)));
 }
