@@ -35,7 +35,10 @@ pub(super) fn describe(context: &TopicContext, state: &TopicState) -> Option<Str
             reach(context, state, nodes, true, |nodes| named("member", nodes))
         }
         NextStep::RepairBucket => {
-            format!("Make this node's bucket readable; `osier archive {topic} --check` tests it.")
+            format!(
+                "Make this node's bucket readable, which `osier archive {topic} --check` tests; \
+                 if it is lost, see \"A bucket needs repair\" in docs/troubleshooting.md."
+            )
         }
         NextStep::TrustArchive(node) => format!(
             "If you trust {}, which says that it is a complete archive, run \
