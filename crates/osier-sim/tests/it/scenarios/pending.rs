@@ -217,6 +217,27 @@ fn an_archive_that_has_missed_a_revocation_confirms_nothing_beyond_it() {
     assert_eq!(world.pending(light, 0), Some(1));
 }
 
+/// In an open topic, a revocation ends only the trust in a node.
+#[test]
+fn a_revoked_node_that_may_still_write_gets_its_entries_confirmed() {
+    let kinds = [NodeSpec::archive(), NodeSpec::light(10)];
+    for member in members().into_iter().chain(kinds) {
+        let mut world = archive_and(member);
+        publish_grant(&mut world, 1, 100, Role::Peer);
+        world.run_for(5 * SEC);
+        let revocation = Control::Revoke {
+            node: world.node_id(1),
+            last: None,
+        };
+        world.publish_control(0, 0, &revocation);
+        world.run_for(5 * SEC);
+        world.open_timeline(1, 0, None, 5);
+        world.publish(1, 0, 2);
+        clears(&mut world, 1, 10 * SEC);
+        assert_eq!(entries(&world, 0), 34);
+    }
+}
+
 /// The session that follows the join can begin before the disk has returned the entries from the quarantine.
 #[test]
 fn entries_that_a_second_join_brings_back_are_pending_until_the_server_has_them() {

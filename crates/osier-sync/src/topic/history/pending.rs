@@ -307,12 +307,9 @@ impl History {
 
     pub(crate) fn confirm(&mut self, base: &Base, mut range: RangeInclusive<Seq>) {
         // An archive that has yet to hear of a revocation takes entries that it will then remove.
-        if base.authority.grant_of(base.me) == Some(false) {
-            let Some(last) = base
-                .authority
-                .revoked_after(base.me)
-                .filter(|last| last >= range.start())
-            else {
+        if let Some(undelivered) = base.authority.first_undelivered() {
+            let last = Seq::new(undelivered.get() - 1);
+            let Some(last) = last.filter(|last| last >= range.start()) else {
                 return;
             };
             range = *range.start()..=last.min(*range.end());
