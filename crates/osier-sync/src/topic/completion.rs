@@ -50,6 +50,8 @@ pub(crate) struct Completion {
     behind: Option<Behind>,
     /// The latest sign of loss. Sessions that started earlier prove nothing.
     last_loss: Option<Instant>,
+    /// When another archive last came back with a new store, and so perhaps without some entries.
+    archive_renewed: Option<Instant>,
     /// How far history was contiguous before the current sessions.
     contiguous: Contiguous,
     /// When the topic opened, or its last trusted provider left (`POL-214`).
@@ -83,6 +85,7 @@ impl Completion {
             reported: Report::Syncing,
             behind: None,
             last_loss: None,
+            archive_renewed: None,
             contiguous: contiguous_upto(base.commits.newest()),
             waiting_since: opened,
             has_provider: false,

@@ -344,6 +344,36 @@ fn a_declaration_is_not_suggested_while_a_member_may_hold_more() {
     assert_eq!(next_step(&world, ARCHIVE), Some(NextStep::DeclareComplete));
 }
 
+/// `CMP-210`: the owner has met the member, but before the member took what the archive has lost.
+#[test]
+fn a_declaration_is_not_suggested_on_the_word_of_an_earlier_meeting() {
+    let mut world = two_archives();
+    world.start(MEMBER);
+    world.run_for(60 * SEC);
+    world.act(&Action::BackUp { node: ARCHIVE });
+    world.suspend(OWNER, 60 * SEC);
+    world.run_for(45 * SEC);
+    world.publish(ARCHIVE, 0, 1);
+    reaches(&mut world, MEMBER, 102, 10 * SEC);
+    world.stop(MEMBER);
+    world.stop(ARCHIVE);
+    world.restore(ARCHIVE);
+    world.start(ARCHIVE);
+    world.run_for(120 * SEC);
+    let member = Some(NextStep::ReachMembers(vec![world.node_id(MEMBER)]));
+    assert_eq!(
+        [OWNER, ARCHIVE].map(|node| next_step(&world, node)),
+        [member.clone(), member]
+    );
+
+    world.start(MEMBER);
+    world.run_for(60 * SEC);
+    assert_eq!(entries(&world, OWNER), 102);
+    world.stop(MEMBER);
+    world.run_for(30 * SEC);
+    assert_eq!(next_step(&world, OWNER), Some(NextStep::DeclareComplete));
+}
+
 #[test]
 fn evidence_of_an_archive_expires_when_it_returns_with_another_store() {
     let mut world = in_ticket(&[OWNER, MEMBER], 0);

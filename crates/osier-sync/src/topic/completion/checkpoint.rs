@@ -142,8 +142,8 @@ impl Completion {
         let store = peer
             .presented()
             .map(|presented| presented.heard.checkpoint.store);
-        let is_void =
-            peer.proof().is_some() && store.is_some_and(|store| store != heard.checkpoint.store);
+        let is_renewed = store.is_some_and(|store| store != heard.checkpoint.store);
+        let is_void = is_renewed && peer.proof().is_some();
         peer.present(heard, is_fresh, cx.now);
         if !base.authority.is_archive(heard.node) {
             if is_fresh && is_reached {
@@ -152,6 +152,9 @@ impl Completion {
             return;
         }
         self.history.confirm_by_tips(base, heard);
+        if is_renewed {
+            self.archive_renewed = Some(cx.now);
+        }
         if is_void {
             // It came back with another store before its link could time out.
             self.fall_behind(base, BehindCause::NewProvider, cx);

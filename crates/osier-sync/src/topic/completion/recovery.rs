@@ -142,9 +142,13 @@ impl Completion {
             let is_member = peer.reached() > Timestamp::default()
                 && !peer.has_left_topic()
                 && !peer.serves_nobody();
-            let is_met = peer
-                .presented()
-                .is_some_and(|presented| presented.is_covered);
+            // Since an earlier meeting, it may have taken entries that an archive has then lost.
+            let is_recent =
+                peer.is_reached() || Some(peer.comparison.exchanged()) >= self.archive_renewed;
+            let is_met = is_recent
+                && peer
+                    .presented()
+                    .is_some_and(|presented| presented.is_covered);
             // One that is in reach but never finishes must not hide the next step.
             let has_failed = peer.is_reached() && !peer.reported_outcome().is_open();
             if is_member
