@@ -105,7 +105,9 @@ impl Context {
             return text.to_owned();
         }
         let option = self.data_dir_option();
-        format!("{text}\n\nCommands that are meant for this node need `{option}`.")
+        format!(
+            "{text}\n\nCommands that are meant for this node need `{option}`, or the settings that name this directory."
+        )
     }
 
     fn data_dir_option(&self) -> String {

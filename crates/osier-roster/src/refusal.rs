@@ -45,8 +45,8 @@ pub enum Refusal {
     #[error("this device is a member already")]
     AlreadyMember,
     #[error(
-        "this device belongs to member {}; use that member's device link or recovery link, or \
-         start with a new key, as a browser does after its site data is cleared",
+        "this device belongs to member {}; use that member's device link or recovery link; to \
+         join as somebody else, start with a new key, as in another browser profile",
         .0.short()
     )]
     DeviceBound(MemberId),

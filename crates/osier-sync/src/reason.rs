@@ -110,7 +110,7 @@ pub(crate) fn lacking(completeness: &Completeness) -> Option<String> {
             let unseen: Vec<String> = unseen.iter().map(NodeId::short).collect();
             let until = time(*complete_until);
             let unseen = unseen.join(", ");
-            format!("it was last complete at {until} and has not synced with {unseen} since")
+            format!("it was last complete at {until}, and {unseen} may have received more since")
         }
     })
 }

@@ -85,7 +85,7 @@ fn an_archive_that_was_off_cannot_confirm_completeness() {
     let client = client_of(&archive);
     fails_because(
         &client,
-        &format!("has not synced with {} since", &away[..8]),
+        &format!("{} may have received more since", &away[..8]),
     );
     fails_because(&archive, "may hold entries that this node has not seen");
 }

@@ -24,7 +24,7 @@ pub(crate) fn granted(
         None => format!("{node} may write in {name:?}, and is not trusted as a provider."),
     }];
     if matches!(provider, Some((_, Role::Archive))) {
-        sentences.push("Members will wait for it, and believe it when it calls the history complete. To let it only write, grant the role `writer`.".to_owned());
+        sentences.push("Other nodes will wait for it, and believe it when it calls the history complete. To let it only write, grant the role `writer`.".to_owned());
     }
     match &target.reach {
         GrantReach::Topic(Writing::Open) if provider.is_none() => {

@@ -50,22 +50,22 @@ pub(super) fn describe(context: &TopicContext, state: &TopicState) -> Option<Str
             archives(context, &[*node])
         ),
         NextStep::DeclareComplete if state.role == osier::Role::Peer => format!(
-            "To accept it as it is, join it again with `--role archive`, and then run {}.",
+            "Waiting will not help; to accept it as it is, join it again with `--role archive`, and then run {}.",
             declaration(context)
         ),
         NextStep::DeclareComplete if context.space.is_some() => {
             format!(
-                "To accept the whole space as it is, run {}.",
+                "Waiting will not help; to accept the whole space as it is, run {}.",
                 declaration(context)
             )
         }
         // An unused topic, such as the lobby, was only restored along with those that matter.
         NextStep::DeclareComplete if context.detail.is_recovering && state.entries == 0 => {
-            "To accept all restored topics as they are, run `osier topic declare-complete --all`."
+            "Waiting will not help; to accept all restored topics as they are, run `osier topic declare-complete --all`."
                 .to_owned()
         }
         NextStep::DeclareComplete => {
-            format!("To accept it as it is, run {}.", declaration(context))
+            format!("Waiting will not help; to accept it as it is, run {}.", declaration(context))
         }
         _ => return None,
     })

@@ -125,7 +125,7 @@ fn restore_backup(context: &Context, file: &Path, replace: bool) -> Result {
 /// What follows a restore that may have lost entries.
 pub(super) fn recovery_note(context: &Context) -> String {
     format!(
-        "start the node with {}. It asks the nodes that it knew for newer entries, and holds back \
+        "start the node, as its service or with {}. It asks the nodes that it knew for newer entries, and holds back \
          writes until it has them; {} names the next step. If this was the only \
          archive, let its members connect, and then run {}",
         context.run_command(),
