@@ -9,9 +9,11 @@ const RENAMED_TARGETS: [(&str, &str); 3] = [
     ("osier_search", "osier_nostr_db::fulltext"),
 ];
 
-/// iroh's relay server warns of every lost client and dropped packet, so any client could flood the
-/// log. A setting that names this target overrides it.
-const QUIET_IROH_RELAY: &str = "iroh_relay::server=error";
+/// Targets that would flood the log. A setting that names one overrides this.
+///
+/// iroh's relay server warns of every lost client and dropped packet. Multicast DNS warns several
+/// times a second while the machine has no default route.
+const QUIET_TARGETS: &str = "iroh_relay::server=error,swarm_discovery::socket=error";
 
 /// Parses directives such as `warn,iroh_gossip=error`. Other targets log errors only.
 pub fn filter(setting: &str) -> Option<EnvFilter> {
@@ -25,7 +27,7 @@ pub fn filter(setting: &str) -> Option<EnvFilter> {
     if !parts.all(is_valid) {
         return None;
     }
-    let mut directives = format!("error,{QUIET_IROH_RELAY},{setting}");
+    let mut directives = format!("error,{QUIET_TARGETS},{setting}");
     for (old, new) in RENAMED_TARGETS {
         directives = directives.replace(old, new);
     }
