@@ -158,6 +158,31 @@ fn run_prints_no_secret_to_the_journal() {
     }
 }
 
+#[cfg(target_os = "linux")]
+#[test]
+fn run_tells_systemd_once_commands_can_reach_it() {
+    let folder = Folder::new();
+    let runtime_dir = tempfile::tempdir().unwrap();
+    let socket_path = runtime_dir.path().join("notify");
+    let systemd = std::os::unix::net::UnixDatagram::bind(&socket_path).unwrap();
+    let patience = std::time::Duration::from_mins(1);
+    systemd.set_read_timeout(Some(patience)).unwrap();
+    let mut node = crate::support::osier(&folder.path())
+        .args(["run", "--listen-relay", "off"])
+        .args(["--listen-p2p", "127.0.0.1:0", "--listen-api", "127.0.0.1:0"])
+        .env("NOTIFY_SOCKET", &socket_path)
+        .stdout(std::process::Stdio::null())
+        .spawn()
+        .unwrap();
+    let mut message = [0; 64];
+    let received = systemd.recv(&mut message);
+    let is_announced = folder.path().join("run.json").exists();
+    node.kill().unwrap();
+    node.wait().unwrap();
+    assert_eq!(&message[..received.unwrap()], b"READY=1\n");
+    assert!(is_announced);
+}
+
 #[test]
 fn a_node_and_a_command_wait_for_a_store_that_is_briefly_in_use() {
     let folder = Folder::new();
