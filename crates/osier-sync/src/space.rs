@@ -424,6 +424,12 @@ impl Space {
             return self.on_commit_failed(effects.sequels, &error, &mut sx.cx);
         }
         self.base.set_log(Arc::clone(&log));
+        // This drops what a slow reader has yet to take. A joiner dials again, and then hears why.
+        let streams = &self.base.streams;
+        for key in streams.matching(|stream| stream.outlives_link(&log)) {
+            self.dials
+                .close_stream(&mut self.base, &self.commands, key, &mut sx.cx);
+        }
         self.base.direct_all(&Directive::Follow(log), sx);
         for (topic, directive) in effects.directives {
             sx.direct(topic, directive);

@@ -60,6 +60,8 @@ struct Told {
     /// The last term in that position.
     term: Option<RecordHash>,
     fork: bool,
+    /// Whether the peer was sent records that only its link permits.
+    by_link: bool,
     /// The last term of each side when the peer was sent the branches that they have dropped, and whether
     /// this node was listed then. Its word counts for more once it is.
     dropped: Option<(RecordHash, RecordHash, bool)>,
@@ -85,6 +87,7 @@ impl Stream {
                 position: opener != Opener::Peer,
                 term: last_term(log),
                 fork: false,
+                by_link: false,
                 dropped: None,
             },
             branch: Vec::new(),
@@ -155,6 +158,14 @@ impl Stream {
         }
         self.told.fork = rivals.is_some();
         messages
+    }
+
+    /// Whether records may be on their way for a link that the roster has since closed.
+    pub(super) fn outlives_link(&self, log: &Log) -> bool {
+        let is_closed = |link| log.roster().open_link(link).is_err();
+        self.told.by_link
+            && self.enrolment == Enrolment::Unlisted
+            && self.link.is_some_and(is_closed)
     }
 
     pub(super) const fn note_message(&mut self, now: Instant) {
@@ -316,6 +327,9 @@ impl Streams {
         if let Some(log) = log {
             let permitted;
             (permitted, link) = permitted_records(log, stream, heir, cx);
+            stream.told.by_link |= stream.enrolment == Enrolment::Unlisted
+                && heir != Some(stream.peer)
+                && permitted.len() > log.records_for(Recipient::Node(stream.peer)).len();
             messages = stream.records_due(log, permitted, cx.wall);
             messages.extend(stream.dropped_due(log, cx.me));
         }
