@@ -50,22 +50,22 @@ pub(super) fn describe(context: &TopicContext, state: &TopicState) -> Option<Str
             archives(context, &[*node])
         ),
         NextStep::DeclareComplete if state.role == osier::Role::Peer => format!(
-            "Waiting will not help; to accept it as it is, join it again with `--role archive`, and then run {}.",
+            "If all its nodes have connected, waiting will not help; to accept it as it is, join it again with `--role archive`, and then run {}.",
             declaration(context)
         ),
         NextStep::DeclareComplete if context.space.is_some() => {
             format!(
-                "Waiting will not help; to accept the whole space as it is, run {}.",
+                "If all its nodes have connected, waiting will not help; to accept the whole space as it is, run {}.",
                 declaration(context)
             )
         }
         // An unused topic, such as the lobby, was only restored along with those that matter.
         NextStep::DeclareComplete if context.detail.is_recovering && state.entries == 0 => {
-            "Waiting will not help; to accept all restored topics as they are, run `osier topic declare-complete --all`."
+            "If all their nodes have connected, waiting will not help; to accept all restored topics as they are, run `osier topic declare-complete --all`."
                 .to_owned()
         }
         NextStep::DeclareComplete => {
-            format!("Waiting will not help; to accept it as it is, run {}.", declaration(context))
+            format!("If all its nodes have connected, waiting will not help; to accept it as it is, run {}.", declaration(context))
         }
         _ => return None,
     })

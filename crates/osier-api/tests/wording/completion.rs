@@ -138,7 +138,7 @@ fn each_step_has_its_action_and_command() {
         assert!(status.details.contains(command), "{}", status.details);
         let may_declare = matches!(action, "reach_members" | "declare_complete");
         assert_eq!(status.details.contains(declare), may_declare, "{action}");
-        let is_final = status.details.contains("Waiting will not help");
+        let is_final = status.details.contains("waiting will not help");
         assert_eq!(is_final, action == "declare_complete", "{action}");
     }
     assert!(!failed(&context()).details.contains('`'));
