@@ -43,6 +43,7 @@ use std::{
 };
 
 pub use decide::{Facts, Policy, check_size, only_removes, references};
+pub(crate) use elsewhere::is_groupless_record;
 pub use elsewhere::{HostedElsewhere, groupless_records};
 pub use held::HeldBack;
 pub use list::ListUpdate;

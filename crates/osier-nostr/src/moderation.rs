@@ -13,7 +13,7 @@ pub use self::{
     pasted::Pasted,
     subject::{Category, Subject},
 };
-use crate::{Event, EventId, EventKind, PublicKey, UnverifiedEvent};
+use crate::{Event, EventId, EventKind, PublicKey, UnverifiedEvent, groups};
 
 /// The kind of entries that hold records. The entry's signature is the record's.
 pub const ENTRY_KIND: Kind = Kind::MODERATION;
@@ -169,6 +169,10 @@ impl Record {
 /// The subjects whose removal takes this event with it (`MOD-3`). A repost holds a full copy of its
 /// original, and counts if it has the tag by which the index can find it.
 pub fn subjects_of(event: &Event) -> Vec<Subject> {
+    // It may be all that keeps a node with groups off from serving a lost key's private groups (`GRP-213`).
+    if groups::is_groupless_record(event) {
+        return Vec::new();
+    }
     let mut subjects = vec![Subject::Event(event.id()), Subject::Key(event.pubkey())];
     if matches!(event.kind(), EventKind::REPOST | EventKind::GENERIC_REPOST)
         && let Ok(original) = UnverifiedEvent::parse(event.content())

@@ -172,8 +172,8 @@ fn ask_as_admin(node: &Node, filter: &Value) -> Stored {
     ask(&mut client, filter)
 }
 
-/// Starts a relay with the group `club`, and a second node that joined without the relay's key.
-fn with_wrong_key() -> (Node, Node, Event) {
+/// Starts a relay with the group `club`, and returns that group's message too.
+fn with_group() -> (Node, Event) {
     let first = Node::start_with(Folder::new(), &[GROUPS]);
     until_finish(&first);
     let mut admin = Client::connect(&first);
@@ -181,7 +181,12 @@ fn with_wrong_key() -> (Node, Node, Event) {
     let [creation, message] =
         [9007, 9].map(|kind| testing::event(ADMIN, now(), kind, &[&["h", "club"]], ""));
     admin.publish_all([&creation, &message]);
+    (first, message)
+}
 
+/// Adds a second node that joined without the relay's key.
+fn with_wrong_key() -> (Node, Node, Event) {
+    let (first, message) = with_group();
     let folder = Folder::new();
     ok(&folder.path(), &["topic", "join", &first.ticket("lobby")]);
     let second = Node::start_with(folder, &[GROUPS]);
@@ -278,6 +283,23 @@ fn finish_returns_when_the_groups_of_another_key_are_given_up() {
     let with_groups_off = Node::start_in(second.stop());
     let chat = ask_at(&with_groups_off, &json!({ "kinds": [9] }));
     assert_eq!(chat.ids, [""; 0]);
+}
+
+/// MOD-3, GRP-213: no notice of its own is left when a node with groups off removes the key.
+#[test]
+fn removing_the_relay_key_shows_no_group_with_groups_off() {
+    let first = with_group().0;
+    let folder = Folder::new();
+    ok(&folder.path(), &["topic", "join", &first.ticket("lobby")]);
+    let second = Node::start_in(folder);
+    second.until_status("lobby", is_complete);
+    let document = super::nips::document(&first);
+    let key = document["self"].as_str().unwrap();
+    second.ok(&["moderate", "remove", "key", key, "--local"]);
+
+    let second = Node::start_in(second.stop());
+    second.until_status("lobby", is_complete);
+    assert_eq!(ask_at(&second, &json!({ "kinds": [9] })).ids, [""; 0]);
 }
 
 /// NOS-227: the queries are there before the node has had time to notice anything.

@@ -36,14 +36,17 @@ impl Term {
 
     /// The `h` tag names no group. It keeps the record from clients, and on the disk.
     pub(super) fn draft(self, now: Seconds) -> EventDraft {
-        let node = HEXLOWER.encode(self.node.as_bytes());
-        let address = tag("d", &[&format!("{PREFIX}{}/{node}", self.number)]);
         EventDraft {
             created_at: now,
             kind: kind::RECORD,
-            tags: vec![address, group_tag("")],
+            tags: vec![tag("d", &[&self.address()]), group_tag("")],
             content: String::new(),
         }
+    }
+
+    pub(super) fn address(self) -> String {
+        let node = HEXLOWER.encode(self.node.as_bytes());
+        format!("{PREFIX}{}/{node}", self.number)
     }
 
     pub(super) fn parse(record: &Event) -> Option<Self> {

@@ -9,7 +9,8 @@ use std::sync::{
 };
 
 use super::{
-    Groups, group_tag, is_any_record, is_group_event, kind, reposted_groups, tag, timeline_filter,
+    Groups, decider::Term, group_tag, is_any_record, is_group_event, kind, reposted_groups, tag,
+    timeline_filter,
 };
 use crate::{
     event::{Event, EventDraft},
@@ -17,6 +18,8 @@ use crate::{
     reason::{Prefix, Reason},
     time::Seconds,
 };
+
+const NOTICE: &str = "osier/group-notice";
 
 /// Clones share the state.
 #[derive(Debug, Clone, Default)]
@@ -86,7 +89,7 @@ impl Groups {
         (!self.read().has_own_record).then(|| EventDraft {
             created_at: now,
             kind: kind::RECORD,
-            tags: vec![tag("d", &["osier/group-notice"]), group_tag("")],
+            tags: vec![tag("d", &[NOTICE]), group_tag("")],
             content: String::new(),
         })
     }
@@ -95,4 +98,16 @@ impl Groups {
 /// Matches the records that name no group: notices, and claims of the deciding node.
 pub fn groupless_records() -> Filter {
     timeline_filter("").with_kinds([kind::RECORD])
+}
+
+/// Whether the event is such a record, and has no room for anybody's text.
+pub(crate) fn is_groupless_record(event: &Event) -> bool {
+    if event.kind() != kind::RECORD || !event.content().is_empty() {
+        return false;
+    }
+    let address = match Term::parse(event) {
+        Some(term) => term.address(),
+        None => NOTICE.to_owned(),
+    };
+    event.tags() == [tag("d", &[&address]), group_tag("")]
 }
