@@ -9,6 +9,8 @@ mod closed_removal;
 mod closed_undo;
 pub(crate) mod complete;
 mod conservation;
+#[cfg(unix)]
+mod deleted_store;
 mod devices;
 pub(crate) mod false_alarm;
 pub(crate) mod iroh_relay;

@@ -12,6 +12,10 @@ pub(crate) fn create_private_file(_: &Path) -> io::Result<File> {
     unsupported()
 }
 
+pub(crate) fn is_deleted(_: &File) -> bool {
+    false
+}
+
 pub(crate) fn exposure(_: &Path) -> io::Result<Option<Exposure>> {
     unsupported()
 }

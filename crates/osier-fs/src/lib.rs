@@ -61,6 +61,11 @@ pub fn is_root_for_another(dir: &Path) -> bool {
     system::is_root_for_another(dir)
 }
 
+/// Whether the open file has no name any more, so that it ends with its last handle.
+pub fn is_deleted(file: &File) -> bool {
+    system::is_deleted(file)
+}
+
 /// Makes the name of a new or renamed file survive a power cut.
 pub fn sync_parent(path: &Path) -> io::Result<()> {
     system::sync_dir(&parent(path))

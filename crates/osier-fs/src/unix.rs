@@ -34,6 +34,10 @@ pub(crate) fn create_private_file(path: &Path) -> io::Result<File> {
         .open(path)
 }
 
+pub(crate) fn is_deleted(file: &File) -> bool {
+    file.metadata().is_ok_and(|file| file.nlink() == 0)
+}
+
 pub(crate) fn exposure(path: &Path) -> io::Result<Option<Exposure>> {
     let mode = fs::metadata(path)?.permissions().mode() & 0o777;
     let is_exposed = mode & 0o077 != 0;

@@ -64,6 +64,10 @@ pub(crate) fn sync_dir(_: &Path) -> io::Result<()> {
     Ok(())
 }
 
+pub(crate) fn is_deleted(file: &File) -> bool {
+    winapi_util::file::information(file).is_ok_and(|file| file.number_of_links() == 0)
+}
+
 /// A file has no permission bits here, so nothing calls for this.
 pub(crate) fn make_private(_: &Path) -> io::Result<()> {
     Err(io::ErrorKind::Unsupported.into())

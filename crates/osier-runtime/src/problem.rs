@@ -11,8 +11,8 @@ use crate::clock::wall_clock;
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Problem {
-    /// What is affected, as one word: `upload`, `bucket`, `clock`, `space` or `iroh_relay`. A
-    /// program may add others.
+    /// What is affected, as one word: `upload`, `bucket`, `clock`, `space`, `store` or
+    /// `iroh_relay`. A program may add others.
     pub part: &'static str,
     /// The topic, if only one is affected.
     pub topic: Option<TopicId>,
@@ -63,6 +63,13 @@ impl Health {
     /// Reports a failure. The second in a row is serious.
     pub fn fail(&self, text: impl Display) {
         self.report(text.to_string(), true);
+    }
+
+    /// Reports a failure that no other attempt can end. It is serious at once.
+    #[doc(hidden)]
+    pub fn fail_for_good(&self, text: impl Display) {
+        self.warn(&text);
+        self.fail(&text);
     }
 
     /// Reports something that is never serious, such as a fault of somebody else's server.

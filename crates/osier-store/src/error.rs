@@ -78,6 +78,12 @@ pub enum StoreFault {
         /// The required minimum, in bytes.
         least: u64,
     },
+    /// The file was deleted while it was open, so writes are refused. Reads still work.
+    #[error(
+        "its file has been deleted, and what it holds ends with this process; let another archive \
+         sync from this node before you stop it, and then restore a backup"
+    )]
+    Deleted,
     /// An earlier failure closed the store.
     #[error("an earlier failure closed it: {0}")]
     Closed(String),

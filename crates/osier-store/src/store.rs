@@ -2,6 +2,7 @@
 
 use std::{
     collections::BTreeSet,
+    fs::File,
     io,
     panic::{AssertUnwindSafe, catch_unwind},
     path::{Path, PathBuf},
@@ -52,6 +53,8 @@ pub(crate) struct Inner {
     pub(crate) db: Database,
     /// The file under `db`, unless it has another backend.
     pub(crate) file: Mutex<Option<TrackedFile>>,
+    /// The same file, if it had a name at the start. Some file systems count no names.
+    pub(crate) named_file: OnceLock<Arc<File>>,
     pub(crate) write_behind: Arc<WriteBehind>,
     /// See [`Store::take_scrub_flag`].
     pub(crate) scrub_flag: AtomicBool,
@@ -113,6 +116,7 @@ impl Store {
         let inner = Arc::new(Inner {
             db,
             file: Mutex::new(None),
+            named_file: OnceLock::new(),
             write_behind,
             scrub_flag: AtomicBool::new(false),
             retraction_flag: AtomicBool::new(false),
@@ -172,6 +176,9 @@ impl Store {
             return Ok(());
         }
         self.apply_backlog()?;
+        if self.check_file().is_err() {
+            writer.wal.give_up_path();
+        }
         self.transaction(|_| Ok(()), |txn, _| writer.wal.close(txn))
     }
 
@@ -209,6 +216,7 @@ impl Store {
     pub fn commit(&self, batch: &Batch) -> Result<Committed, StoreError> {
         self.check_quota("commit entries to", batch)?;
         let run = || {
+            self.check_file()?;
             let writer = &mut *self.writer()?;
             // The store may be reopened without a projection, which then misses the replay. So the
             // write-ahead log is used only if every projection can catch up afterwards.
@@ -236,6 +244,14 @@ impl Store {
                 .iter()
                 .any(|projection| projection.cleans_up(entry))
         })
+    }
+
+    /// Fails if the store's file has been deleted, so that nothing can be made durable (`STO-232`).
+    pub fn check_file(&self) -> Result<(), StoreFault> {
+        match self.inner.named_file.get() {
+            Some(file) if osier_fs::is_deleted(file) => Err(StoreFault::Deleted),
+            _ => Ok(()),
+        }
     }
 
     /// Whether the disk has room for messages.
@@ -314,7 +330,10 @@ impl Store {
         doing: &'static str,
         write: impl FnOnce(&mut WriteTxn<'_>) -> Result<T>,
     ) -> Result<T, StoreError> {
-        let run = || self.write_with(&mut *self.writer()?, write);
+        let run = || {
+            self.check_file()?;
+            self.write_with(&mut *self.writer()?, write)
+        };
         run().map_err(|cause| self.error(doing, cause))
     }
 

@@ -87,6 +87,11 @@ impl Wal {
         }
     }
 
+    /// After the store's file was deleted, the path may be that of another store's WAL.
+    pub(crate) fn give_up_path(&mut self) {
+        self.location = Location::Nowhere;
+    }
+
     pub(crate) fn is_active(&self) -> bool {
         self.active.is_some()
     }

@@ -253,7 +253,18 @@ impl Osier {
     /// leaves the list when it works again.
     pub fn problems(&self) -> Vec<Problem> {
         self.check_home_relay();
+        self.check_store_file();
         self.inner.problems.list()
+    }
+
+    fn check_store_file(&self) {
+        if let Ok(store) = self.store()
+            && let Err(fault) = store.check_file()
+        {
+            let text = format!("cannot write to {}: {fault}", store.path().display());
+            let health = self.inner.problems.health("store", None, "");
+            health.fail_for_good(text);
+        }
     }
 
     /// Lets a program's own background job report to [`Osier::problems`].

@@ -97,6 +97,9 @@ impl StoreOptions {
                 Location::File(wal),
                 path.to_owned(),
             )?;
+            if let Some(handle) = file.handle().filter(|file| !osier_fs::is_deleted(file)) {
+                store.inner.named_file.get_or_init(|| handle);
+            }
             *store.inner.file.lock() = Some(file);
             Ok(store)
         };

@@ -184,6 +184,10 @@ impl TrackedFile {
         }
     }
 
+    pub(crate) fn handle(&self) -> Option<Arc<File>> {
+        self.handle.clone()
+    }
+
     pub(crate) fn write_behind(&self) -> Arc<WriteBehind> {
         Arc::clone(&self.file.0)
     }

@@ -65,6 +65,37 @@ fn a_nearly_full_disk_takes_retractions_and_control_records() {
     assert_eq!(store.commit(&records).unwrap().new_entries(), 1);
 }
 
+/// STO-232.
+#[cfg(unix)]
+#[test]
+fn a_deleted_store_refuses_writes_but_allows_reads() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("store");
+    let store = StoreOptions::new().open(&path, ID).unwrap();
+    let entries = chain(1, topic(), 4);
+    let commit = |index: usize| {
+        let mut batch = Batch::new();
+        batch.push(entries[index].clone());
+        store.commit(&batch)
+    };
+    // The later ones are only in the write-ahead log.
+    (0..3).for_each(|index| drop(commit(index).unwrap()));
+    let wal = crate::wal::path_of(&path);
+    for file in [&path, &wal] {
+        std::fs::remove_file(file).unwrap();
+    }
+    for refused in [commit(3).err(), store.remove_topic(topic()).err()] {
+        assert!(matches!(refused.unwrap().fault(), StoreFault::Deleted));
+    }
+    assert_eq!(count(&store), 3);
+    assert_eq!(store.look_for_failure(), None, "it goes on serving");
+
+    let successor = StoreOptions::new().open(&path, ID).unwrap();
+    successor.commit(&batch(2, 1)).unwrap();
+    drop(store);
+    assert!(wal.exists(), "the successor needs it after a crash");
+}
+
 /// Later callers see the original failure (`STO-205`).
 #[test]
 fn a_failed_store_reports_the_original_failure() {
