@@ -325,11 +325,12 @@ impl Streams {
         let mut messages = Vec::new();
         let mut link = None;
         if let Some(log) = log {
-            let permitted;
-            (permitted, link) = permitted_records(log, stream, heir, cx);
-            stream.told.by_link |= stream.enrolment == Enrolment::Unlisted
-                && heir != Some(stream.peer)
-                && permitted.len() > log.records_for(Recipient::Node(stream.peer)).len();
+            let (permitted, link_use) = permitted_records(log, stream, heir, cx);
+            match link_use {
+                LinkUse::Unused => {}
+                LinkUse::Used => stream.told.by_link = true,
+                LinkUse::Refused(refusal) => link = Some(refusal),
+            }
             messages = stream.records_due(log, permitted, cx.wall);
             messages.extend(stream.dropped_due(log, cx.me));
         }
@@ -365,31 +366,46 @@ fn permitted_records<'a>(
     stream: &Stream,
     heir: Option<NodeId>,
     cx: &Context<'_>,
-) -> (&'a [Record], Option<Refusal>) {
+) -> (&'a [Record], LinkUse) {
     // The later terms in this node's position then halt it (`ROS-21`).
     if stream.is_outdated && log.roster().is_upgraded() {
-        return (&[], stream.link.map(|_| Refusal::WrongLink));
+        return match stream.link {
+            Some(_) => (&[], LinkUse::Refused(Refusal::WrongLink)),
+            None => (&[], LinkUse::Unused),
+        };
     }
     if heir == Some(stream.peer) {
-        return (log.records(), None);
+        return (log.records(), LinkUse::Unused);
     }
     let as_node = log.records_for(Recipient::Node(stream.peer));
     let Some(link) = stream
         .link
         .filter(|_| stream.enrolment == Enrolment::Unlisted)
     else {
-        return (as_node, None);
+        return (as_node, LinkUse::Unused);
     };
     if let Err(refusal) = log.roster().link_at(link, cx.wall) {
         // The peer gives up on a closed link, so only the sequencer's clock may say that.
         let is_certain = log.roster().sequencer() == cx.me || log.roster().open_link(link).is_err();
-        return (as_node, is_certain.then_some(refusal));
+        if is_certain {
+            return (as_node, LinkUse::Refused(refusal));
+        }
+        return (as_node, LinkUse::Unused);
     }
     let by_link = log.records_for(Recipient::Link(link));
-    (
-        std::cmp::max_by_key(as_node, by_link, |records| records.len()),
-        None,
-    )
+    if by_link.len() > as_node.len() {
+        (by_link, LinkUse::Used)
+    } else {
+        (as_node, LinkUse::Unused)
+    }
+}
+
+/// What the link that a peer has shown does for it.
+enum LinkUse {
+    Unused,
+    /// The peer gets records that it would not get without the link.
+    Used,
+    Refused(Refusal),
 }
 
 pub(super) fn position_for(log: Option<&Log>, peer: NodeId) -> Position {
