@@ -3,6 +3,7 @@
 mod banner;
 mod report;
 mod signal;
+mod systemd;
 
 use std::{process, sync::Arc, time::Duration};
 
@@ -47,7 +48,7 @@ async fn serve(out: Output, daemon: &mut Daemon, until_stdin_closes: bool) -> Re
     out.note("running; Ctrl-C stops it");
     // A node that belongs to another program must not speak for that program's service.
     if !until_stdin_closes {
-        notify_systemd();
+        systemd::notify_ready();
     }
     daemon.spawn(report::follow_all(out, daemon.osier().clone()));
     let ended = tokio::select! {
@@ -60,14 +61,3 @@ async fn serve(out: Output, daemon: &mut Daemon, until_stdin_closes: bool) -> Re
     tokio::spawn(exit_when_interrupted());
     ended
 }
-
-/// `systemctl start` returns only after this, so the next command finds the node.
-#[cfg(target_os = "linux")]
-fn notify_systemd() {
-    if let Err(error) = sd_notify::notify(&[sd_notify::NotifyState::Ready]) {
-        tracing::warn!("cannot tell systemd that the node runs: {error}; check NOTIFY_SOCKET");
-    }
-}
-
-#[cfg(not(target_os = "linux"))]
-const fn notify_systemd() {}

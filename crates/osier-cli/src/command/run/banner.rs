@@ -6,6 +6,7 @@ use osier::RunFile;
 use osier_daemon::Daemon;
 use serde::Serialize;
 
+use super::systemd;
 use crate::{
     failure::Result,
     output::Output,
@@ -39,26 +40,9 @@ pub(super) fn print(out: Output, daemon: &Daemon, run: RunFile) -> Result {
         iroh_relay: daemon.iroh_relay_url().map(str::to_owned),
         data_dir: osier.home().dir().display().to_string(),
         topics,
-        shows_secrets: !is_stdout_the_journal(),
+        shows_secrets: !systemd::is_stdout_the_journal(),
     };
     out.print(&banner, &banner)
-}
-
-/// More people can read systemd's journal than the data directory. A program that a service starts inherits the
-/// variable, which therefore names the stream.
-#[cfg(unix)]
-fn is_stdout_the_journal() -> bool {
-    use std::os::{fd::AsFd, unix::fs::MetadataExt};
-
-    let stdout = std::io::stdout().as_fd().try_clone_to_owned();
-    let stream = stdout.and_then(|stdout| std::fs::File::from(stdout).metadata());
-    let name = stream.map(|stream| format!("{}:{}", stream.dev(), stream.ino()));
-    name.is_ok_and(|name| std::env::var("JOURNAL_STREAM") == Ok(name))
-}
-
-#[cfg(not(unix))]
-const fn is_stdout_the_journal() -> bool {
-    false
 }
 
 #[derive(Serialize)]
