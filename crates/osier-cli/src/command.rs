@@ -29,7 +29,7 @@ pub(crate) mod trust;
 pub(crate) mod value;
 pub(crate) mod watch;
 
-use std::time::Duration;
+use std::{path::PathBuf, time::Duration};
 
 use osier::Home;
 use osier_daemon::{StoreWait, config::Config};
@@ -48,6 +48,8 @@ pub(crate) struct Context {
     pub(crate) config: Config,
     /// Whether a command without options reaches the same data directory.
     pub(crate) is_default_node: bool,
+    /// The settings file that was named in place of a data directory.
+    pub(crate) node_file: Option<PathBuf>,
 }
 
 impl Context {
@@ -96,7 +98,7 @@ impl Context {
 
     /// A command for hints, which reaches this node even if the machine has others.
     fn command(&self, words: &str) -> String {
-        format!("`osier {words} {}`", self.data_dir_option())
+        format!("`osier {words} {}`", self.node_option())
     }
 
     /// A node words its advice without knowing how it was reached. As printed, that could change another node.
@@ -104,15 +106,18 @@ impl Context {
         if self.is_default_node || !text.contains("`osier ") {
             return text.to_owned();
         }
-        let option = self.data_dir_option();
-        format!(
-            "{text}\n\nCommands that are meant for this node need `{option}`, or the settings that name this directory."
-        )
+        let option = self.node_option();
+        format!("{text}\n\nCommands that are meant for this node need `{option}`.")
     }
 
-    fn data_dir_option(&self) -> String {
-        let dir = self.config.data_dir.to_string_lossy();
-        format!("--data-dir {}", shlex::try_quote(&dir).unwrap_or_default())
+    /// A node that is started without its settings file would listen on other addresses.
+    fn node_option(&self) -> String {
+        let (option, path) = match &self.node_file {
+            Some(file) => ("--config", file),
+            None => ("--data-dir", &self.config.data_dir),
+        };
+        let path = path.to_string_lossy();
+        format!("{option} {}", shlex::try_quote(&path).unwrap_or_default())
     }
 }
 

@@ -100,6 +100,7 @@ fn run(out: Output, cli: Cli) -> Result {
         out,
         config,
         is_default_node: layers.is_default("data_dir"),
+        node_file: cli.global.config.filter(|_| cli.global.data_dir.is_none()),
     };
     let ended = dispatch(&context, layers, command);
     osier_fs::hand_to_owner(&context.config.data_dir, started);
