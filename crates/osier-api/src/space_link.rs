@@ -75,7 +75,9 @@ impl LinkPreview {
             _ => None,
         };
         let text = match kind {
-            _ if joined => "This device is in that space already, so the link would not be used.",
+            _ if joined => {
+                "This device is in that space already. The link would be used only if it has been removed meanwhile."
+            }
             Some(SpaceLinkKind::Invite) => "This invite makes you a member.",
             Some(SpaceLinkKind::Device) => {
                 "This device link signs this device in as the member who made it. Use it only if you have made it yourself."

@@ -39,7 +39,7 @@ pub(super) fn absence(away: &[Away]) -> Option<String> {
 }
 
 pub(super) fn withheld(items: u64) -> Option<String> {
-    let why = "deleted, replaced, or withheld by the archives";
+    let why = "deleted, replaced, moderated, or withheld by the archives";
     match items {
         0 => None,
         1 => Some(format!("1 item is here without its text: {why}.")),

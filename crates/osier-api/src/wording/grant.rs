@@ -43,7 +43,7 @@ pub(crate) fn revoked(target: &GrantTarget, node: NodeId, was_granted: bool) -> 
         return format!("{node} owns {name:?}, so it stays a trusted archive and can still write.");
     }
     let mut sentences = vec![if was_granted {
-        format!("Revoked {node} in {name:?}; members apply this as they sync.")
+        format!("Revoked {node} in {name:?}; other nodes apply this as they sync.")
     } else {
         format!("{node} had no grant in {name:?}, so it loses no right.")
     }];

@@ -32,7 +32,7 @@ pub(super) fn describe(context: &TopicContext, state: &TopicState) -> Option<Str
         }
         // Only an archive that decides for itself is sent to its members.
         NextStep::ReachMembers(nodes) => {
-            reach(context, state, nodes, true, |nodes| named("member", nodes))
+            reach(context, state, nodes, true, |nodes| named("node", nodes))
         }
         NextStep::RepairBucket => {
             format!(
@@ -49,26 +49,30 @@ pub(super) fn describe(context: &TopicContext, state: &TopicState) -> Option<Str
             "Run `osier status {topic}` on {}, and follow its next step.",
             archives(context, &[*node])
         ),
-        NextStep::DeclareComplete if state.role == osier::Role::Peer => format!(
-            "If all its nodes have connected, waiting will not help; to accept it as it is, join it again with `--role archive`, and then run {}.",
-            declaration(context)
-        ),
-        NextStep::DeclareComplete if context.space.is_some() => {
-            format!(
-                "If all its nodes have connected, waiting will not help; to accept the whole space as it is, run {}.",
-                declaration(context)
-            )
-        }
-        // An unused topic, such as the lobby, was only restored along with those that matter.
-        NextStep::DeclareComplete if context.detail.is_recovering && state.entries == 0 => {
-            "If all their nodes have connected, waiting will not help; to accept all restored topics as they are, run `osier topic declare-complete --all`."
-                .to_owned()
-        }
-        NextStep::DeclareComplete => {
-            format!("If all its nodes have connected, waiting will not help; to accept it as it is, run {}.", declaration(context))
-        }
+        NextStep::DeclareComplete => accept(context, state),
         _ => return None,
     })
+}
+
+fn accept(context: &TopicContext, state: &TopicState) -> String {
+    let declaration = declaration(context);
+    let (whose, step) = if state.role == osier::Role::Peer {
+        let step =
+            format!("it as it is, join it again with `--role archive`, and then run {declaration}");
+        ("its", step)
+    } else if context.space.is_some() {
+        (
+            "its",
+            format!("the whole space as it is, run {declaration}"),
+        )
+    } else if context.detail.is_recovering && state.entries == 0 {
+        // An unused topic, such as the lobby, was only restored along with those that matter.
+        let step = "all restored topics as they are, run `osier topic declare-complete --all`";
+        ("their", step.to_owned())
+    } else {
+        ("its", format!("it as it is, run {declaration}"))
+    };
+    format!("If all {whose} nodes have connected, waiting will not help; to accept {step}.")
 }
 
 /// A second archive keeps the history complete, so nothing else says that the space needs its server.

@@ -366,7 +366,7 @@ fn failure_causes(context: &TopicContext, state: &TopicState) -> Vec<String> {
     let mut providers = providers_by_blame(state, step).into_iter();
     causes.push(match (step, providers.next()) {
         (Some(NextStep::ReachMembers(_)), _) => {
-            "Members may hold entries that this node has lost.".to_owned()
+            "Other nodes may hold entries that this one has lost.".to_owned()
         }
         (Some(NextStep::RepairBucket), _) => "This node cannot read its bucket.".to_owned(),
         (Some(NextStep::DeclareComplete), first)

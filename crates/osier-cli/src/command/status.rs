@@ -99,8 +99,8 @@ fn joint_declaration(topics: &[Topic]) -> Option<String> {
         "These are not confirmed."
     };
     Some(format!(
-        "{names}: {state} No known node can add to them. To accept them as they are, run \
-         `osier topic declare-complete --all`."
+        "{names}: {state} If all their nodes have connected, waiting will not help; to accept them as they are, \
+         run `osier topic declare-complete --all`."
     ))
 }
 

@@ -70,7 +70,7 @@ pub(crate) fn revoke(context: &Context, topic: &str, node: &str, after: Option<&
     let path = path(topic, "grants", node) + &query;
     let revoked: Distrusted = context.connect()?.delete(&path)?;
     let text = match &revoked.text {
-        None => format!("revoked {node} in {topic}; members apply this as they sync"),
+        None => format!("revoked {node} in {topic}; other nodes apply this as they sync"),
         Some(text) => one_line(text),
     };
     context.out.print(&revoked, text)

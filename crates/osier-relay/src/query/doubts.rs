@@ -53,7 +53,8 @@ fn absence((topic, archive): (TopicId, NodeId)) -> String {
     let topic = topic.short();
     format!(
         "the archive {} of topic {topic} is away, and may have accepted events. Start it, or make it reachable. If it is gone for \
-         good, have the owner run `osier revoke {topic} {archive}`, or run `osier trust rm {topic} {archive}` here",
+         good, run `osier trust rm {topic} {archive}` on each node, or have the owner, if that is another node, run \
+         `osier revoke {topic} {archive}`",
         archive.short()
     )
 }

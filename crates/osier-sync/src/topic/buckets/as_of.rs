@@ -152,7 +152,7 @@ fn objection(
     } else if buckets::is_own_bucket_rolled_back(base, writer, marker.time) {
         "it was rolled back: this node has read a later upload".to_owned()
     } else if writer == base.me && !history.unmet(base).is_empty() {
-        "members may hold more".to_owned()
+        "other nodes may hold more".to_owned()
     } else {
         let ahead = history.archives_ahead(base).pop()?;
         format!(
