@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 
 use osier_core::TopicId;
 use osier_nostr::{
-    Event, EventId, Filter, Page, Seconds, Tag,
-    groups::{self, Facts, kind},
+    Event, EventId, Filter, Page, PublicKey, Seconds, Tag,
+    groups::{self, Facts, Groups, kind},
     nip::{nip09, nip17::Viewer},
 };
 use osier_store::{TopicNo, View};
@@ -203,6 +203,24 @@ impl EventIndex {
 }
 
 impl EventView {
+    /// Whether removing this key could leave no record. Release 0.2.0 wrote none that outlives a removal (`MOD-204`).
+    pub fn has_last_records_of(&self, key: PublicKey) -> Result<bool, EventDbError> {
+        let groups = self.snapshot().db.settings().gate.groups();
+        let mut lasting = self.scan_as_relay(groups::groupless_records(), Seconds::ZERO);
+        if groups.is_some_and(Groups::has_own_record) || lasting.next().transpose()?.is_some() {
+            return Ok(false);
+        }
+        let signed = Filter::default()
+            .with_authors([key])
+            .with_kinds([kind::RECORD]);
+        for event in self.scan_as_relay(signed, Seconds::ZERO) {
+            if groups::is_any_record(&event?) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// The group events that have the kind of records. A filter would also read all other
     /// application data of that kind. Group events are never offloaded.
     fn record_ids(&self) -> Result<BTreeSet<EventId>, redb::Error> {

@@ -20,6 +20,11 @@ pub enum RelayError {
     )]
     OwnKey,
     #[error(
+        "without this key's records, a node with groups off would serve its private groups; first run the \
+         node with relay.groups on until its topics are complete, and then remove the key"
+    )]
+    LastRecords,
+    #[error(
         "the relay has no event at that address; if it was removed, `osier moderate log` has its id"
     )]
     UnknownAddress,

@@ -84,9 +84,13 @@ impl HostedElsewhere {
 }
 
 impl Groups {
+    pub fn has_own_record(&self) -> bool {
+        self.read().has_own_record
+    }
+
     /// A record that only says that this relay hosts groups (`GRP-214`). `None` if the relay's key has signed another.
     pub fn notice(&self, now: Seconds) -> Option<EventDraft> {
-        (!self.read().has_own_record).then(|| EventDraft {
+        (!self.has_own_record()).then(|| EventDraft {
             created_at: now,
             kind: kind::RECORD,
             tags: vec![tag("d", &[NOTICE]), group_tag("")],

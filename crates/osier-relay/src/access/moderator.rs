@@ -87,7 +87,7 @@ impl Moderator {
         by: Option<PublicKey>,
         target: Option<Target>,
     ) -> Result<Acted, RelayError> {
-        block_in_place(|| self.protect_relay_key(&actions))?;
+        block_in_place(|| self.protect_records(&actions))?;
         let this = self.clone();
         let task = tokio::spawn(async move {
             let moderated = block_in_place(|| this.index.moderate(&actions, by, now_ms()))?;
@@ -109,10 +109,16 @@ impl Moderator {
         }
     }
 
-    /// Refuses to ban or remove the relay's own key or its events (`MOD-204`).
-    fn protect_relay_key(&self, actions: &[Action]) -> Result<(), RelayError> {
+    /// Refuses to ban or remove the relay's own key or its events, or to remove the last records of groups (`MOD-204`).
+    fn protect_records(&self, actions: &[Action]) -> Result<(), RelayError> {
         let view = self.view()?;
         for action in actions {
+            if let (Verb::Remove, Subject::Key(key)) = (action.verb(), action.subject())
+                && Some(key) != self.relay_key
+                && view.has_last_records_of(key)?
+            {
+                return Err(RelayError::LastRecords);
+            }
             let key = match (action.verb(), action.subject()) {
                 (Verb::Ban | Verb::Remove, Subject::Key(key)) => Some(key),
                 (Verb::Remove, Subject::Event(id)) => view.author_of(&id)?,

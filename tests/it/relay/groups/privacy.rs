@@ -12,8 +12,9 @@ use crate::{
     relay::nips::document,
     support::{
         client::{Client, ids, now},
+        fails,
         node::{Folder, Node, arg, is_complete},
-        osier, wait_until,
+        ok, osier, run, wait_until,
     },
 };
 
@@ -342,4 +343,36 @@ fn a_group_that_is_imported_at_a_node_with_groups_off_stays_hidden() {
     plain.ok(&["import", "lobby", &file]);
     assert_shows_only(&plain, &note);
     assert_shows_only(&Node::start_in(plain.stop()), &note);
+}
+
+/// MOD-204: release 0.2.0 wrote no record that outlives the removal of its key.
+#[test]
+fn the_last_records_of_a_lost_key_go_only_after_a_notice() {
+    const LOST: u8 = 9;
+    let (folder, files) = (Folder::new(), tempfile::tempdir().unwrap());
+    let (file, note) = group_file(files.path());
+    let tags: &[&[&str]] = &[&["d", "osier/group/old/metadata"], &["h", "old"]];
+    let records = [
+        testing::event(LOST, 1, 30_078, tags, ""),
+        testing::event(LOST, 1, 39_000, &[&["d", "old"]], ""),
+    ];
+    let records_file = files.path().join("records.jsonl");
+    fs::write(
+        &records_file,
+        records.map(|event| event.json().to_owned()).join("\n"),
+    )
+    .unwrap();
+    for file in [file, arg(&records_file)] {
+        ok(&folder.path(), &["import", "lobby", &file]);
+    }
+    let lost = testing::pubkey(LOST).to_string();
+    let removal = ["moderate", "remove", "key", &lost, "--local"];
+    let (_, error) = fails(&folder.path(), &removal);
+    assert!(error.contains("relay.groups on"), "{error}");
+
+    let host = start(folder);
+    wait_until("it has written a notice, and removes the key", || {
+        run(&host.data(), &removal).status.success()
+    });
+    assert_shows_only(&Node::start_in(host.stop()), &note);
 }

@@ -52,7 +52,7 @@ pub(crate) async fn act(
 
     let acted = match moderator.act(actions, None, target).await {
         Ok(acted) => acted,
-        Err(error @ RelayError::OwnKey) => return Err(invalid(error)),
+        Err(error @ (RelayError::OwnKey | RelayError::LastRecords)) => return Err(invalid(error)),
         Err(error) => return Err(failed(error)),
     };
     // An offline command has no background task to leave this to.
