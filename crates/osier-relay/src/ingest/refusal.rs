@@ -88,7 +88,7 @@ pub(crate) fn refusal(error: &Error) -> Reason {
         Cause::NotPermitted => "this node of the relay may not write; ask its operator",
         Cause::Other => {
             tracing::error!(%error, "events cannot be stored");
-            "the relay cannot store events now; try again"
+            "the relay cannot store events now; try again, or ask its operator"
         }
     };
     Reason::new(Prefix::Error, sentence)
@@ -114,6 +114,14 @@ impl Refused {
             text,
             at: Instant::now(),
         })
+    }
+
+    async fn has_recovered(&self, osier: &Osier) -> bool {
+        let (Cause::Recovering, Ok(topic)) = (self.cause, osier.topic(self.topic)) else {
+            return false;
+        };
+        let detail = topic.completion().await;
+        detail.is_some_and(|detail| !detail.is_recovering)
     }
 
     /// Blocks on the disk.
@@ -161,7 +169,7 @@ pub(crate) async fn report(relay: Arc<Relay>, mut refusals: watch::Receiver<Opti
         }
         loop {
             let began = Instant::now();
-            if !block_in_place(|| refused.lasts(osier)) {
+            if refused.has_recovered(osier).await || !block_in_place(|| refused.lasts(osier)) {
                 break;
             }
             sleep(CHECK_EVERY.max(began.elapsed() * REST_PER_CHECK)).await;

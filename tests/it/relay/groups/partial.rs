@@ -134,6 +134,13 @@ fn a_restored_node_shows_no_group_events_until_it_has_recovered() {
     wait_until("the status warns", || {
         restored.ok(&["status"]).contains("shows no group events")
     });
+
+    let is_refusing = || restored.ok(&["status"]).contains("refuses events");
+    let note = testing::note(MEMBER, now(), "too early");
+    assert!(!Client::connect(&restored).publish(&note).0);
+    wait_until("the status names the refusal", is_refusing);
+    restored.ok(&["topic", "declare-complete", "--all", "--yes"]);
+    wait_until("the refusal has gone with its cause", || !is_refusing());
 }
 
 /// The node keeps every author's last entry, and skips the deletion that follows it.
