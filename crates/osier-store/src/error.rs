@@ -80,8 +80,8 @@ pub enum StoreFault {
     },
     /// The file was deleted while it was open, so writes are refused. Reads still work.
     #[error(
-        "its file has been deleted, and what it holds ends with this process; let another archive \
-         sync from this node before you stop it, and then restore a backup"
+        "its file has been deleted, and what it holds ends with this process; let the other nodes \
+         sync from this one before you stop it, and then restore a backup"
     )]
     Deleted,
     /// An earlier failure closed the store.

@@ -215,7 +215,9 @@ fn an_operator_lists_limits_and_withdraws_tokens() {
     });
     let _open = owner.request("/v1/topics/talk/timeline");
     wait_until("the writer is told", || {
-        owner.ok(&["status", "talk"]).contains("does not take them")
+        owner
+            .ok(&["status", "talk"])
+            .contains("the archive refuses entries")
     });
     assert_eq!(server.state("talk")["entries"], 0);
     server.ok(&["space", "limit-token", &id[..8], "--none"]);

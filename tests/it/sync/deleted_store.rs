@@ -29,7 +29,7 @@ fn an_archive_confirms_nothing_more_and_hands_over_what_it_had() {
     fs::remove_file(archive.data().join("store.redb")).unwrap();
 
     let (status, body) = archive.ask("/readyz");
-    assert!(status == 503 && body.contains("store"), "{body}");
+    assert!(status == 503 && body.contains("do not restart"), "{body}");
     assert!(archive.ok(&["status"]).contains("has been deleted"));
     let (_, error) = fails(&archive.data(), &["publish", "notes", "late"]);
     assert!(error.contains("has been deleted"), "{error}");

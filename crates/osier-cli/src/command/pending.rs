@@ -86,7 +86,7 @@ pub(super) fn describe(topic: &Topic, count: u64) -> Option<String> {
     };
     let is_refused = topic.status.warnings.iter().any(|code| code == "refused");
     let cause = if is_refused {
-        "; the archive does not take them, as when it is full"
+        "; the archive refuses entries, as when it is full or cannot write"
     } else {
         ""
     };

@@ -23,7 +23,7 @@ pub(crate) fn run(context: &Context, topic: Option<&str>) -> Result {
         show_topic(context, &topic)?;
         for found in node.info()?.problems {
             if found.part == "relay" && found.topic.is_none_or(|id| id == topic.id) && !out.json {
-                out.note(one_line(&found.text));
+                out.note(context.with_note_on_commands(&one_line(&found.text)));
             }
         }
         return Ok(());

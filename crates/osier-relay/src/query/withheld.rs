@@ -9,8 +9,8 @@ use crate::{query::topics::Completion, relay::Relay};
 /// Events arrive by sync, usually right after the node has joined.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
 
-const RECOVERING: &str = "this node is recovering entries that it has lost, so its Nostr relay shows no \
-                          group events until then";
+const RECOVERING: &str = "until this node has recovered the entries that it has lost, its Nostr relay shows no \
+                          group events, which are those with an h tag";
 
 const PARTIAL: &str = "this node keeps only recent history, so its Nostr relay shows no group events, and \
                        no events that are dated before that history; as a light node that follows a \

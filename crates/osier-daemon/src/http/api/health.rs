@@ -39,8 +39,14 @@ pub(crate) async fn ready(State(shared): State<Shared>) -> ApiResult<&'static st
     if parts.is_empty() {
         return Ok("ready\n");
     }
+    // Commands find a node by the files in its data directory.
+    let hint = if parts.contains("store") {
+        "the store has been deleted; do not restart the node before you have read \"A node's data \
+         directory is lost\" in docs/troubleshooting.md"
+    } else {
+        "`osier status` says why"
+    };
     let error = format!("this keeps failing: {}", Vec::from_iter(parts).join(", "));
-    let hint = "`osier status` says why";
     Err(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, error, hint))
 }
 
