@@ -35,6 +35,10 @@ fn an_archive_confirms_nothing_more_and_hands_over_what_it_had() {
     assert!(error.contains("has been deleted"), "{error}");
     let note = osier_nostr::testing::note(1, 1, "late");
     assert!(!Client::connect(&archive).publish(&note).0);
+    wait_until("the log names the refusal", || {
+        archive.log().contains("refuses events")
+    });
+    assert!(!archive.log().contains(" ()"), "{}", archive.log());
 
     let before = entries_offered(&archive);
     writer.publish_lines("notes", &lines("late", 2));

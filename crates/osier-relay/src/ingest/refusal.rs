@@ -104,10 +104,11 @@ impl Refused {
             Cause::DiskFull => "deletions still work",
             _ => error.hint(),
         };
-        let text = format!(
-            "the Nostr relay refuses events for topic {}: {error} ({remedy})",
-            topic.short()
-        );
+        let short = topic.short();
+        let mut text = format!("the Nostr relay refuses events for topic {short}: {error}");
+        if !remedy.is_empty() {
+            text = format!("{text} ({remedy})");
+        }
         Some(Self {
             topic,
             cause,
@@ -155,6 +156,10 @@ pub(crate) async fn report(relay: Arc<Relay>, mut refusals: watch::Receiver<Opti
         let Some(refused) = found else {
             continue;
         };
+        // A refusal waits in the channel while the one before it is listed.
+        if refused.has_recovered(osier).await {
+            continue;
+        }
         // `/readyz` shows only this word.
         let part = match refused.cause {
             Cause::TopicFull(_) => "topic_full",

@@ -139,8 +139,10 @@ fn a_restored_node_shows_no_group_events_until_it_has_recovered() {
     let note = testing::note(MEMBER, now(), "too early");
     assert!(!Client::connect(&restored).publish(&note).0);
     wait_until("the status names the refusal", is_refusing);
+    assert!(!Client::connect(&restored).publish(&note).0);
     restored.ok(&["topic", "declare-complete", "--all", "--yes"]);
     wait_until("the refusal has gone with its cause", || !is_refusing());
+    assert_eq!(restored.log().matches("refuses events").count(), 1);
 }
 
 /// The node keeps every author's last entry, and skips the deletion that follows it.
