@@ -36,7 +36,7 @@ pub(crate) fn cut(reason: CutReason) -> String {
         CutReason::Cancelled => "it cancelled the session".to_owned(),
         CutReason::Fault => "the protocol was violated".to_owned(),
         CutReason::Disk => {
-            "this node could not store its entries; the disk or the topic may be full".to_owned()
+            "this node could not store its entries; the disk or the topic may be full, or the store may have failed".to_owned()
         }
     }
 }

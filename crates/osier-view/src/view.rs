@@ -120,7 +120,7 @@ impl ViewError {
     pub fn not_stored() -> Self {
         Self {
             doing: "storing a batch",
-            cause: "the disk is nearly full or has failed; the log says which".to_owned(),
+            cause: "the store has refused it; the log says why".to_owned(),
         }
     }
 }
