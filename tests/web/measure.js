@@ -22,7 +22,7 @@ function watchStatus() {
       if (!document.querySelector("#status[data-state=proven]")) return;
       observer.disconnect();
       requestAnimationFrame(() => setTimeout(() => resolve(performance.now())));
-    }).observe(document, { subtree: true, attributeFilter: ["data-state"] });
+    }).observe(document, { subtree: true, attributeFilter: ["data-state", "hidden"] });
   });
 }
 
