@@ -29,25 +29,15 @@ pub(crate) fn older_with_sdks() -> impl Iterator<Item = &'static str> {
     with_sdks.filter(|commit| *commit != NEWEST)
 }
 
-/// The versions of third-party crates that a release is built with.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Dependencies {
-    /// Those of its own lock file, as users have it.
-    Released,
-    /// Those of the current lock file, where its manifest allows. The tests have compiled them already,
-    /// so an update of the dependencies does not double the cost of every change's checks.
-    Current,
-}
-
 /// Puts the newest release's binary beside the tests.
 pub(crate) fn provide_newest(workspace: &Workspace) -> Result<()> {
-    provide(workspace, NEWEST, Dependencies::Current)
+    provide(workspace, NEWEST)
 }
 
 /// Puts the binaries of all releases beside the tests.
 pub(crate) fn provide_all(workspace: &Workspace) -> Result<()> {
     for commit in ALL {
-        provide(workspace, commit, Dependencies::Released)?;
+        provide(workspace, commit)?;
     }
     Ok(())
 }
@@ -63,51 +53,31 @@ pub(crate) fn sdks(workspace: &Workspace, commit: &str) -> Result<Utf8PathBuf> {
     Ok(source.join("sdk"))
 }
 
-fn provide(workspace: &Workspace, commit: &str, dependencies: Dependencies) -> Result<()> {
+fn provide(workspace: &Workspace, commit: &str) -> Result<()> {
     let name = binary_name(commit);
-    let mut kept = workspace.cache.join("released").join(&name);
-    // The binary as it was released serves both purposes.
-    if !kept.exists() && dependencies == Dependencies::Current {
-        kept.set_extension("updated");
-    }
+    let kept = workspace.cache.join("released").join(&name);
     if !kept.exists() {
         let source = workspace.target.join(&name);
-        build(workspace, commit, dependencies, &source)?;
+        build(workspace, commit, &source)?;
         copy(&source.join("target/debug/osier"), &kept)?;
         fs::remove_dir_all(source)?;
     }
     copy(&kept, &workspace.binary(&name))
 }
 
-fn build(
-    workspace: &Workspace,
-    commit: &str,
-    dependencies: Dependencies,
-    source: &Utf8Path,
-) -> Result<()> {
+/// Builds a release with its own lock file: newer libraries would make a program that no user has.
+fn build(workspace: &Workspace, commit: &str, source: &Utf8Path) -> Result<()> {
     unpack(commit, source)?;
     // Only builds with the same profile share third-party crates.
     let manifest = source.join("Cargo.toml");
     let old = fs::read_to_string(&manifest)?;
     let current = fs::read_to_string("Cargo.toml")?;
     fs::write(manifest, with_dev_profile_of(&old, &current)?)?;
-    let cargo = match dependencies {
-        // Cargo locks a build directory, and the current code's tests may be running.
-        Dependencies::Released => Cmd::new("cargo build --locked --package osier-cli")
-            .env("CARGO_BUILD_BUILD_DIR", workspace.target.join("released")),
-        Dependencies::Current => {
-            fs::copy("Cargo.lock", source.join("Cargo.lock"))?;
-            // The whole workspace enables the features that the tests were built with.
-            Cmd::new("cargo build --workspace --bin osier")
-                .env("CARGO_BUILD_BUILD_DIR", &workspace.target)
-                // Any wrapper gives the release's own crates other file names than the current ones
-                // have, even while their versions are equal.
-                .env("RUSTC_WORKSPACE_WRAPPER", "env")
-        }
-    };
-    cargo
+    Cmd::new("cargo build --locked --package osier-cli")
+        // The releases share their intermediate files. Cargo locks a build directory, and the
+        // current code's tests may be running.
+        .env("CARGO_BUILD_BUILD_DIR", workspace.target.join("released"))
         .env("CARGO_INCREMENTAL", "0")
-        // Only intermediate files are shared, so the current program stays in place.
         .env("CARGO_TARGET_DIR", source.join("target"))
         .dir(source)
         .run()
