@@ -27,6 +27,9 @@ jobs:
       # The checkout has another owner, and the build asks git for the commit.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup toolchain install
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: cargo xtask dist
       - name: Check that the tag names this version
         run: test "$(target/dist/osier -V)" = "osier ${GITHUB_REF_NAME#v}"

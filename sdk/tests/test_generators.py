@@ -15,7 +15,12 @@ from conftest import Node
 from osier_client import Osier
 
 CLIENTS = Path(__file__).parents[1]
-TOOLS = [Path(sys.executable).parent, CLIENTS / "typescript/node_modules/.bin"]
+TOOLS = [
+    Path(sys.executable).parent,
+    # First, so that `tsc` is the SDK's.
+    CLIENTS / "typescript/node_modules/.bin",
+    CLIENTS / "tests/node_modules/.bin",
+]
 ENV = {
     **os.environ,
     "PATH": os.pathsep.join([*map(str, TOOLS), os.environ["PATH"]]),

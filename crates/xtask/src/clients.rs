@@ -9,6 +9,9 @@ use crate::{process::Cmd, released, report, system, workspace::Workspace};
 
 pub(crate) fn run(workspace: &Workspace) -> Result<()> {
     let mut sdks = Sdks::install(workspace)?;
+    Cmd::new("npm ci --no-audit --no-fund --ignore-scripts")
+        .dir("sdk/tests")
+        .run()?;
     // The other tests run even if this clone lacks the release.
     let released = released::sdks(workspace, released::NEWEST);
     if let Ok(released) = &released {

@@ -7,8 +7,8 @@ use cargo_metadata::semver::Version;
 
 use crate::{left_out::Unavailable, process::Cmd};
 
-/// The version in Debian 12.
-const NODE_MIN: Version = Version::new(18, 20, 0);
+/// What `engines` asks for in `sdk/typescript/package.json`.
+const NODE_MIN: Version = Version::new(26, 0, 0);
 
 pub(crate) fn cores() -> usize {
     thread::available_parallelism().map_or(1, usize::from)
@@ -60,8 +60,13 @@ pub(crate) fn python() -> Result<()> {
     install_unless(present, "python3 python3-venv")
 }
 
+/// Debian's package is too old, so this installs nothing.
 pub(crate) fn node() -> Result<()> {
-    install_unless(works("npm --version"), "nodejs npm")?;
+    if !works("npm --version") {
+        bail!(Unavailable(format!(
+            "it needs Node.js {NODE_MIN} or newer, with npm; put it on the PATH"
+        )));
+    }
     let version = Cmd::new("node --print process.versions.node").output()?;
     let version = Version::parse(version.trim())?;
     if version < NODE_MIN {

@@ -59,11 +59,10 @@ export class Client extends Handle {
   readonly #transport: Transport;
   readonly #writes: WriteQueue;
 
-  /** `newKey` makes the keys of writes. Node.js 18 needs its own, because it has no global `crypto`. */
-  constructor(transport: Transport, newKey: () => string = () => crypto.randomUUID()) {
+  constructor(transport: Transport) {
     super();
     this.#transport = transport;
-    this.#writes = new WriteQueue(transport, newKey);
+    this.#writes = new WriteQueue(transport);
   }
 
   /** Creates a topic that this node owns. */

@@ -41,7 +41,6 @@ interface Write {
 
 export class WriteQueue {
   readonly #transport: Transport;
-  readonly #newKey: () => string;
   /** Every write whose caller still waits. */
   readonly #open = new Set<Write>();
   /** A write by name, and all later ones. Any of them may be for the same topic. */
@@ -53,9 +52,8 @@ export class WriteQueue {
   #isSorting = false;
   #isClosed = false;
 
-  constructor(transport: Transport, newKey: () => string) {
+  constructor(transport: Transport) {
     this.#transport = transport;
-    this.#newKey = newKey;
   }
 
   get isEmpty(): boolean {
@@ -168,7 +166,7 @@ export class WriteQueue {
       return;
     }
     const merged = { ...first.content, entries: batch.flatMap(entriesOf) };
-    const hashes = await sendEntries(this.#transport, lane, merged, this.#newKey());
+    const hashes = await sendEntries(this.#transport, lane, merged, crypto.randomUUID());
     for (const write of batch) {
       this.#forget(write);
       write.resolve(hashes.splice(0, entriesOf(write).length));

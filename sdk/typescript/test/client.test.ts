@@ -83,7 +83,7 @@ describe("against a running node", { timeout: 180_000 }, () => {
     t.after(() => app.kill());
     const lines = createInterface(app.stdout)[Symbol.asyncIterator]();
     assert.equal((await lines.next()).value, "complete");
-    assert.match((await lines.next()).value, /: "hello"$/);
+    assert.match((await lines.next()).value ?? "", /: "hello"$/);
   });
 
   test("follow resumes after a crash and from a position", async ({ signal }) => {

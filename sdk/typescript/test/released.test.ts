@@ -9,7 +9,7 @@ import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import ts from "typescript";
+import { API as Compiler, ModuleKind, type Type } from "typescript/sync";
 import { emptyDir, LIMIT, start } from "./support.js";
 
 const run = promisify(execFile);
@@ -42,7 +42,7 @@ for (const [name, root] of Object.entries({ current, released })) {
     t.after(() => app.kill());
     const lines = createInterface(app.stdout)[Symbol.asyncIterator]();
     assert.equal((await lines.next()).value, "complete");
-    assert.match((await lines.next()).value, /: "hello"$/);
+    assert.match((await lines.next()).value ?? "", /: "hello"$/);
   });
 }
 
@@ -65,16 +65,17 @@ async function build(sdks: string): Promise<string> {
   cpSync(join(current, PROGRAMS), join(root, PROGRAMS), { recursive: true });
   const tsc = join(current, "node_modules/typescript/bin/tsc");
   const types = join(current, "node_modules/@types");
-  await run(process.execPath, [tsc, "--project", root, "--typeRoots", types]);
+  await run(process.execPath, [tsc, "--project", root, "--typeRoots", types, "--types", "node"]);
   return root;
 }
 
 /** Each export of a built package, with its `.static` and `#instance` members. */
 function exported(root: string): string[] {
   const index = join(root, "dist/index.d.ts");
-  const options = { module: ts.ModuleKind.NodeNext, lib: ["lib.es2022.d.ts"], types: [] };
-  const program = ts.createProgram([index], options);
-  const checker = program.getTypeChecker();
+  const options = { module: ModuleKind.NodeNext, lib: ["lib.es2022.d.ts"], types: [] };
+  using compiler = new Compiler();
+  const program = compiler.createProgram([index], options);
+  const { checker } = program.getProject();
   const module = checker.getSymbolAtLocation(program.getSourceFile(index) ?? assert.fail(index));
   return checker
     .getExportsOfModule(module ?? assert.fail(index))
@@ -85,9 +86,9 @@ function exported(root: string): string[] {
     ]);
 }
 
-function members(type: ts.Type): string[] {
-  if (type.isUnion()) return type.types.flatMap(members);
-  if (type.isStringLiteral()) return [`"${type.value}"`];
+function members(type: Type): string[] {
+  if (type.isUnionType()) return type.getTypes().flatMap(members);
+  if (type.isStringLiteralType()) return [`"${type.value}"`];
   // The compiler numbers private members and symbols differently in each program.
   return type.getProperties().flatMap(({ name }) => (/^(#|__)/.test(name) ? [] : [name]));
 }

@@ -6,7 +6,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import './runtime.js'
 
 const binary =
   process.env.OSIER_BIN ?? fileURLToPath(new URL('../../../target/debug/osier', import.meta.url))

@@ -1,4 +1,3 @@
-import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
@@ -19,7 +18,7 @@ export class Osier extends Client {
   /** Like `connect`, but does not check that the node runs. */
   constructor(dataDir: string = defaultDataDir()) {
     const transport = new HttpTransport(expandHome(dataDir));
-    super(transport, randomUUID);
+    super(transport);
     this.dataDir = transport.dataDir;
     this.#transport = transport;
   }
