@@ -1,7 +1,5 @@
 //! History in object storage, as operators use it.
 
-#![expect(clippy::unwrap_used, reason = "a failing fixture fails its test")]
-
 mod azure;
 mod damage;
 pub(crate) mod offload;

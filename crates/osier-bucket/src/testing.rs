@@ -291,7 +291,7 @@ impl TopicCopy {
     pub fn entries_in(&self, object: &[u8]) -> Vec<WireEntry> {
         let index: Option<(usize, Vec<Block>)> = self.keys.open_last(Purpose::Index, object);
         let mut entries = Vec::new();
-        for block in index.map(|(_, blocks)| blocks).unwrap_or_default() {
+        for block in index.map_or_default(|(_, blocks)| blocks) {
             let sealed = block.extent.within(object);
             let rows = sealed.and_then(|sealed| self.keys.open::<Vec<Row>>(Purpose::Block, sealed));
             entries.extend(rows.into_iter().flatten().map(|(_, entry)| entry));

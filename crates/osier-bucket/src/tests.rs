@@ -7,6 +7,7 @@ mod repair;
 mod text;
 
 use std::{
+    assert_matches,
     collections::BTreeMap,
     fs,
     path::{Path, PathBuf},
@@ -269,10 +270,10 @@ async fn nothing_is_readable_without_the_secret() {
     let guess = Ticket::new(owner, TopicSecret::from_bytes([8; 32]), "minutes").unwrap();
     let mut stranger = TopicCopy::new(&rig.bucket, &guess, owner);
     stranger.bucket = rig.copy.bucket.clone();
-    assert!(matches!(
+    assert_matches!(
         stranger.manifest().await,
         Err(BucketError::Corrupt(_, "it does not decrypt"))
-    ));
+    );
     assert_eq!(recovery(2).load::<Ticket>().await.unwrap(), []);
     assert_eq!(recovery(1).load::<Ticket>().await.unwrap(), [Ok(ticket)]);
 }

@@ -77,7 +77,7 @@ impl Client {
     ) -> impl Iterator<Item = Result<Vec<Entry>>> + use<'a> {
         let path = format!("{}/entries?{query}&limit={PAGE_ENTRIES}", topic_path(topic));
         let query = |after: &str| format!("&after={}", escape(after));
-        let mut next = Some(after.map(query).unwrap_or_default());
+        let mut next = Some(after.map_or_default(query));
         iter::from_fn(move || {
             let page = self.get::<EntryPage>(&format!("{path}{}", next.take()?));
             Some(page.map(|page| {

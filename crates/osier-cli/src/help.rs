@@ -102,10 +102,7 @@ fn template(mut program: Command, tasks: &Tasks) -> String {
             .filter_map(|name| program.find_subcommand(name))
         {
             let name = command.get_name();
-            let about = command
-                .get_about()
-                .map(ToString::to_string)
-                .unwrap_or_default();
+            let about = command.get_about().map_or_default(ToString::to_string);
             lines.push(format!("  {literal}{name:width$}{literal:#}  {about}"));
         }
     }

@@ -48,7 +48,7 @@ impl Malformed {
 
 /// Encodes a value. Panics on a map or sequence of unknown length, which no wire type has.
 pub fn encode_canonical<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
-    postcard::to_stdvec(value).expect("our wire types have known lengths")
+    postcard::to_vec(value).expect("our wire types have known lengths")
 }
 
 /// Decodes a value that must be canonical and fill `bytes` exactly. `what` labels errors.
@@ -85,6 +85,8 @@ pub fn decode_canonical_prefix<'a, T: Serialize + DeserializeOwned>(
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     /// `ENV-2`.
@@ -98,6 +100,6 @@ mod tests {
         let cut = decode_canonical::<u64>("n", &[0x85], 10);
         assert_eq!(cut, Err(Malformed::Undecodable { what: "n" }));
         let over = decode_canonical::<u64>("n", &[0; 11], 10);
-        assert!(matches!(over, Err(Malformed::TooLong { .. })));
+        assert_matches!(over, Err(Malformed::TooLong { .. }));
     }
 }

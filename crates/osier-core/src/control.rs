@@ -216,6 +216,8 @@ impl Control {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::testing::secret;
 
@@ -241,10 +243,10 @@ mod tests {
         let topic = SpaceTopic::of(&ticket("a"));
         let topics = vec![topic.clone(), topic];
         let twice = Control::Space(Manifest { version: 1, topics });
-        assert!(matches!(
+        assert_matches!(
             Control::parse(&twice.to_bytes()),
             Err(Malformed::Rule { .. })
-        ));
+        );
     }
 
     #[test]

@@ -169,11 +169,12 @@ impl<T: Payload> Signed<T> {
     pub fn verify(self, keys: &mut KeyCache) -> Result<Verified<T>, EnvelopeError> {
         if self.payload.len() > limit::ENVELOPE_PAYLOAD_BYTES_MAX {
             let limit = limit::ENVELOPE_PAYLOAD_BYTES_MAX;
-            return Err(Malformed::TooLong {
+            let too_long = Malformed::TooLong {
                 what: T::WHAT,
                 bytes: self.payload.len(),
                 limit,
-            })?;
+            };
+            return Err(too_long.into());
         }
         // The signature covers the payload type's domain, so bytes that were signed as one type
         // cannot be passed off as another. Only signed bytes reach the decoder.

@@ -190,7 +190,7 @@ fn public_url(
 /// This machine's addresses that mean the same on other machines.
 fn interface_addresses() -> Vec<IpAddr> {
     let mut addresses = Vec::new();
-    for interface in netdev::get_interfaces() {
+    for interface in netdev::interfaces() {
         if interface.is_up() && !interface.is_loopback() {
             addresses.extend(interface.ip_addrs());
         }

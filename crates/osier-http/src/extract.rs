@@ -122,6 +122,10 @@ pub struct Params<T>(pub T);
 impl<T: DeserializeOwned, S: Sync> FromRequestParts<S> for Params<T> {
     type Rejection = ApiError;
 
+    #[expect(
+        clippy::unused_async_trait_impl,
+        reason = "written like the other extractors"
+    )]
     async fn from_request_parts(parts: &mut Parts, _: &S) -> ApiResult<Self> {
         Query::try_from_uri(&parts.uri)
             .map(|Query(value)| Self(value))

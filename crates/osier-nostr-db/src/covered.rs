@@ -44,7 +44,7 @@ impl CoverageKey {
     pub fn new(relay: &str, logs: &Logs, filter: &Filter, who: Option<PublicKey>) -> Self {
         let filter = filter.clone().with_since(None).with_until(None);
         let filter = filter.with_limit(None).to_json();
-        let who = who.map(|key| key.to_string()).unwrap_or_default();
+        let who = who.map_or_default(|key| key.to_string());
         let mut hasher = blake3::Hasher::new();
         for part in [relay.as_bytes(), &logs.0, filter.as_bytes(), who.as_bytes()] {
             hasher.update(&(part.len() as u64).to_be_bytes());

@@ -12,7 +12,7 @@ use k256::{
     AffinePoint, FieldBytes, ProjectivePoint, Scalar,
     elliptic_curve::{PrimeField, ops::Reduce, point::AffineCoordinates},
 };
-use secp256k1::{Secp256k1, VerifyOnly, XOnlyPublicKey, schnorr};
+use secp256k1::{XOnlyPublicKey, schnorr};
 use sha2::{Digest, Sha256};
 
 use crate::key::{PublicKey, Signature};
@@ -27,11 +27,9 @@ pub(crate) struct SignedMessage<'a> {
 
 impl SignedMessage<'_> {
     pub(crate) fn is_valid(&self) -> bool {
-        static CONTEXT: LazyLock<Secp256k1<VerifyOnly>> =
-            LazyLock::new(Secp256k1::verification_only);
         let signature = schnorr::Signature::from_byte_array(*self.signature.as_bytes());
-        XOnlyPublicKey::from_byte_array(self.key.as_bytes())
-            .and_then(|key| CONTEXT.verify_schnorr(&signature, self.message, &key))
+        XOnlyPublicKey::from_byte_array(*self.key.as_bytes())
+            .and_then(|key| signature.verify(self.message, &key))
             .is_ok()
     }
 

@@ -137,6 +137,8 @@ impl Routes {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::testing;
 
@@ -149,7 +151,7 @@ mod tests {
         let spaced = event.json().replacen(':', ": ", 1);
         assert_eq!(read_item(spaced.as_bytes()), Err(ItemInvalid::NotCanonical));
         assert_eq!(read_item(&[0xff]), Err(ItemInvalid::NotText));
-        assert!(matches!(read_item(b"{}"), Err(ItemInvalid::Event(_))));
+        assert_matches!(read_item(b"{}"), Err(ItemInvalid::Event(_)));
         let bytes = limit::EVENT_JSON_BYTES_MAX + 1;
         assert_eq!(
             read_item(&vec![b' '; bytes]),

@@ -5,7 +5,7 @@
 pub(crate) const BYTES_MAX: usize = 10;
 
 pub(crate) fn write(out: &mut Vec<u8>, value: u64) {
-    let digits = usize::try_from((u64::BITS - value.leading_zeros()).div_ceil(7))
+    let digits = usize::try_from(value.bit_width().div_ceil(7))
         .expect("at most 10")
         .max(1);
     for position in (0..digits).rev() {

@@ -87,7 +87,7 @@ impl Sequencer<'_> {
             return Vec::new();
         }
         let permit = self.log.roster().permit(request, self.now);
-        permit.map(|permit| permit.writers).unwrap_or_default()
+        permit.map_or_default(|permit| permit.writers)
     }
 
     /// Accepts a term that names this node, and drops none of its records. It need not be the sequencer yet.

@@ -291,7 +291,7 @@ fn write(
 
 #[cfg(test)]
 mod tests {
-    use std::sync::mpsc as sync;
+    use std::{assert_matches, sync::mpsc as sync};
 
     use osier_core::testing::Chain;
     use osier_session::{Lsn, Summary};
@@ -452,10 +452,7 @@ mod tests {
         let mut disk = Disk::start(Broken, events, SharedCounters::default()).unwrap();
         disk.push(commit(1, 1));
         let answer = finished.blocking_recv();
-        assert!(matches!(
-            answer,
-            Some(Input::Durable { result: Err(_), .. })
-        ));
+        assert_matches!(answer, Some(Input::Durable { result: Err(_), .. }));
         disk.push(commit(2, 1));
         assert!(finished.blocking_recv().is_none());
         let cause = finish(&mut disk);

@@ -258,7 +258,8 @@ impl<'b> AclDecision<'b> {
         let mut unlinked = BTreeSet::new();
         if let Some(head) = &head {
             let judged = if batch.access_changed {
-                vec![0..=u64::MAX]
+                let every_seq = 0..=u64::MAX;
+                vec![every_seq]
             } else {
                 walk.passed_since(&earlier)
             };

@@ -177,7 +177,7 @@ fn load_authors_with_several_tips(topic: &mut TopicTxn<'_, '_>) -> Result<()> {
 /// The tips before the gaps of an author's cut. No archive fills those gaps, so it has these tips too (`STO-222`).
 fn lasting_tips(tables: &Tables<'_>, no: TopicNo, author: &NodeId) -> Result<Vec<Tip>> {
     let cut = access::cut(tables, no, author)?;
-    Ok(cut.map(|cut| cut.tips_before_gaps()).unwrap_or_default())
+    Ok(cut.map_or_default(|cut| cut.tips_before_gaps()))
 }
 
 /// Demotes the gap tips that the sweep left, and evicts those below the floor. The sweep misses

@@ -321,6 +321,8 @@ impl OwnChain {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use osier_core::testing::{secret, topic};
 
     use super::*;
@@ -351,7 +353,7 @@ mod tests {
         chain.queue(write(2)).unwrap();
         chain.queue(write(3)).unwrap();
         assert_eq!(commit(&mut chain), [0; 0], "one commit at a time");
-        assert!(matches!(chain.abandon()[..], [(CommandId(1), _)]));
+        assert_matches!(chain.abandon()[..], [(CommandId(1), _)]);
         assert_eq!(commit(&mut chain), [1, 2]);
         assert_eq!(chain.durable().len(), 2);
         chain.queue(write(4)).unwrap();
@@ -426,9 +428,9 @@ mod tests {
         chain.queue(write(2)).unwrap();
         let written = chain.next_commit(&secret(1), |_| Timestamp::default());
         assert_eq!(written.entries.len(), 1);
-        assert!(matches!(
+        assert_matches!(
             written.refused[..],
             [(CommandId(1), CommandError::Invalid(_))]
-        ));
+        );
     }
 }

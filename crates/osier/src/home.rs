@@ -322,6 +322,8 @@ fn read_private(path: &Path) -> Result<String> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn home() -> (tempfile::TempDir, Home) {
@@ -360,10 +362,7 @@ mod tests {
         home.key(fresh).unwrap();
         fs::set_permissions(home.key_path(), fs::Permissions::from_mode(0o644)).unwrap();
         let error = home.key(fresh).unwrap_err();
-        assert!(
-            matches!(error, Error::TooOpen { mode: 0o644, .. }),
-            "{error}"
-        );
+        assert_matches!(error, Error::TooOpen { mode: 0o644, .. });
         assert!(error.to_string().contains("chmod 600"));
     }
 
@@ -382,10 +381,10 @@ mod tests {
     fn a_store_without_its_key_gets_no_new_identity() {
         let (_dir, home) = home();
         fs::write(home.store_path(), "history").unwrap();
-        assert!(matches!(home.key(fresh), Err(Error::KeyMissing { .. })));
+        assert_matches!(home.key(fresh), Err(Error::KeyMissing { .. }));
         assert!(!home.key_path().exists());
         write_private(&home.key_path(), b"").unwrap();
-        assert!(matches!(home.key(fresh), Err(Error::KeyMissing { .. })));
+        assert_matches!(home.key(fresh), Err(Error::KeyMissing { .. }));
         fs::write(home.key_path(), "07".repeat(32) + "\n").unwrap();
         home.key(|| unreachable!()).unwrap();
     }
@@ -394,7 +393,7 @@ mod tests {
     fn a_key_of_other_bytes_is_refused() {
         let (_dir, home) = home();
         write_private(&home.key_path(), b"not a key").unwrap();
-        assert!(matches!(home.key(fresh), Err(Error::KeyInvalid { .. })));
+        assert_matches!(home.key(fresh), Err(Error::KeyInvalid { .. }));
     }
 
     #[test]

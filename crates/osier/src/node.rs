@@ -137,10 +137,7 @@ impl Osier {
 
     /// The advertised addresses, as `ip:port` or iroh relay URLs. Empty while offline.
     pub fn addresses(&self) -> Vec<String> {
-        self.inner
-            .running()
-            .map(Node::addresses)
-            .unwrap_or_default()
+        self.inner.running().map_or_default(Node::addresses)
     }
 
     /// The bound peer-to-peer address, whose IP may be unspecified. `None` while offline.

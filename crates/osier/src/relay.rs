@@ -50,6 +50,6 @@ impl Topic {
     #[doc(hidden)]
     pub fn relay_use(&self) -> RelayUse {
         let running = self.inner.running();
-        running.map(Node::relay_use).unwrap_or_default()
+        running.map_or_default(Node::relay_use)
     }
 }

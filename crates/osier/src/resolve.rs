@@ -236,7 +236,7 @@ impl Osier {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
+    use std::{assert_matches, collections::BTreeMap};
 
     use super::*;
 
@@ -304,7 +304,7 @@ mod tests {
         let resolve = |named: &str| TopicLabel::resolve(&topics, named, 4);
         assert_eq!(resolve("cafe\u{301}"), Ok(&topics[1]));
         assert_eq!(resolve("Lobby"), Ok(&topics[2]));
-        assert!(matches!(resolve("LOBBY"), Err(Unresolved::Ambiguous(_))));
+        assert_matches!(resolve("LOBBY"), Err(Unresolved::Ambiguous(_)));
     }
 
     #[test]

@@ -13,12 +13,12 @@ const TARGETS: [&str; 2] = [cross::WINDOWS, cross::MACOS];
 const C_LIBRARIES: [&str; 4] = [
     "mimalloc",
     "ring_core_0_17_14_",
-    "rustsecp256k1_v0_10_0",
+    "rustsecp256k1_v0_14",
     "zstd",
 ];
 
 pub(crate) fn run(workspace: &Workspace) -> Result<()> {
-    let mut clippy = cross::cargo(workspace, &TARGETS)?
+    let mut clippy = cross::cargo(&TARGETS)?
         .args(["clippy", "--locked", "--package", "osier-cli"])
         // BLAKE3 has no `links` name. This is how its build script learns of its feature `pure`.
         .env("CARGO_FEATURE_PURE", "1")

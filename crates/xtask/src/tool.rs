@@ -1,6 +1,6 @@
 //! Third-party tools at pinned versions, installed into the cache on first use.
 
-use std::fs;
+use std::{fmt::Display, fs};
 
 use anyhow::{Context, Result, bail};
 use cargo_metadata::{camino::Utf8Path, semver::Version};
@@ -47,7 +47,7 @@ impl Tool {
         let (name, package, version) = self.pin();
         // A prebuilt binary takes seconds; compiling one takes minutes.
         if has_micromamba() {
-            return conda_install(&[format!("{name}=={version}")], prefix);
+            return conda_install(name, version, prefix);
         }
         Cmd::new(&format!(
             "cargo install --locked {package}@{version} --root"
@@ -69,15 +69,13 @@ pub(crate) fn seaweedfs(workspace: &Workspace) -> Result<String> {
 
 /// Microsoft's emulator of Azure's blob storage, from npm.
 pub(crate) fn azurite(workspace: &Workspace) -> Result<String> {
-    // With the dependencies of its time, it runs on the Node.js of Debian 12.
-    const VERSION: &str = "3.33.0";
-    const BEFORE: &str = "2024-11-01";
+    const VERSION: &str = "3.38.0";
     crate::system::node()?;
     let prefix = workspace.cache.join(format!("tools/azurite-{VERSION}"));
     let binary = prefix.join("node_modules/.bin/azurite-blob").into_string();
     if Cmd::program(&binary).args(["--version"]).output().is_err() {
         Cmd::new("npm install --no-audit --no-fund --ignore-scripts")
-            .args(["--prefix", prefix.as_str(), "--before", BEFORE])
+            .args(["--prefix", prefix.as_str()])
             .args([format!("azurite@{VERSION}")])
             .run()?;
     }
@@ -110,22 +108,22 @@ fn from_path_or_conda(
         if !has_micromamba() {
             return Ok(None);
         }
-        conda_install(&[format!("{package}=={version}")], &prefix)?;
+        conda_install(package, version, &prefix)?;
     }
     Ok(Some(binary))
 }
 
-pub(crate) fn has_micromamba() -> bool {
+fn has_micromamba() -> bool {
     Cmd::new("micromamba --version").output().is_ok()
 }
 
-pub(crate) fn conda_install(packages: &[String], prefix: &Utf8Path) -> Result<()> {
+fn conda_install(package: &str, version: impl Display, prefix: &Utf8Path) -> Result<()> {
     // micromamba refuses a directory that an interrupted installation left behind.
     if prefix.exists() {
         fs::remove_dir_all(prefix)?;
     }
     Cmd::new("micromamba create -y -q --override-channels -c conda-forge")
-        .args(packages)
+        .args([format!("{package}=={version}")])
         .args(["-p", prefix.as_str()])
         .run()
 }

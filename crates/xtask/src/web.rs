@@ -69,7 +69,7 @@ fn test(workspace: &Workspace, scripts: &[&str]) -> Result<()> {
 
 fn cargo(workspace: &Workspace, command: &str) -> Result<Cmd> {
     system::clang()?;
-    Ok(cross::cargo(workspace, &[cross::BROWSER])?
+    Ok(cross::cargo(&[cross::BROWSER])?
         .args([command, "--locked", "--package", "osier-web"])
         .args(["--profile", "web", "--target", cross::BROWSER])
         // ring has C code, and gcc has no back end for WebAssembly.

@@ -26,7 +26,6 @@ struct DeflateClient {
     received_bytes: usize,
 }
 
-#[expect(clippy::unwrap_used, reason = "a failure fails the test")]
 impl DeflateClient {
     fn connect(node: &Node, parameters: &str) -> Self {
         let mut stream = TcpStream::connect(node.relay()).unwrap();

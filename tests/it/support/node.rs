@@ -69,7 +69,6 @@ impl Folder {
         self.0.path().join("log.txt")
     }
 
-    #[expect(clippy::print_stderr, reason = "a failing test shows what it printed")]
     fn print_log(&self) {
         let log = fs::read_to_string(self.log_path()).unwrap_or_default();
         let lines: Vec<_> = log.lines().collect();

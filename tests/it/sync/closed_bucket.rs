@@ -1,7 +1,5 @@
 //! A closed space whose server has a bucket (`BKT-209` to `BKT-211`).
 
-#![expect(clippy::unwrap_used, reason = "a failing fixture fails its test")]
-
 use std::{fs, path::Path};
 
 use osier_core::Ticket;

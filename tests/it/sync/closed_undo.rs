@@ -1,7 +1,5 @@
 //! Each action in a closed space has its inverse, and a link says what it does.
 
-#![expect(clippy::unwrap_used, reason = "a failing fixture fails its test")]
-
 use std::path::Path;
 
 use serde_json::Value;

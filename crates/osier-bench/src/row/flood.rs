@@ -107,7 +107,7 @@ fn flood(space: &Space, topic: &Topic) -> JoinSet<()> {
     for kind in ["messages", "values", "links"] {
         let (space, topic) = (space.clone(), topic.clone());
         floods.spawn(async move {
-            for n in 0_u64.. {
+            for n in 0..u64::MAX {
                 let is_refused = match kind {
                     "messages" => topic.publish("x".repeat(1_000)).await.is_err(),
                     "values" => topic

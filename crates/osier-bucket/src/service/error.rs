@@ -81,14 +81,13 @@ pub(super) fn catching_panics<T>(
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[tokio::test]
     async fn a_panic_in_a_job_becomes_an_error() {
         let result: Result<()> = catching_panics(async { panic!("a bug") }).await;
-        assert!(matches!(
-            result,
-            Err(ServiceError::Bucket(BucketError::Local(_)))
-        ));
+        assert_matches!(result, Err(ServiceError::Bucket(BucketError::Local(_))));
     }
 }

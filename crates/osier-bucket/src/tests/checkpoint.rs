@@ -1,6 +1,8 @@
 //! The objects that older releases do not have: the checkpoint (`BKT-202`) and the members
 //! (`BKT-7`).
 
+use std::assert_matches;
+
 use osier_core::{KeyCache, Point, RunId, RunRow, RunSnapshot, VersionVector, limit::RUNS_MAX};
 
 use super::*;
@@ -105,7 +107,7 @@ async fn the_member_list_is_private_and_ignored_by_an_older_release() {
     assert_eq!(recovery(1).load::<Ticket>().await.unwrap(), []);
 
     fs::write(&files(rig.dir.path())[0], "cut").unwrap();
-    assert!(matches!(load(1).await, Err(BucketError::Corrupt(..))));
+    assert_matches!(load(1).await, Err(BucketError::Corrupt(..)));
 }
 
 /// BKT-208.

@@ -1,5 +1,7 @@
 //! The copies of closed topics, and the roster beside them.
 
+use std::assert_matches;
+
 use osier_core::RecordHash;
 
 use super::*;
@@ -53,7 +55,7 @@ async fn only_the_writers_key_finds_and_opens_a_closed_topic() {
 
     let writer = secret(1).node_id();
     let refused = TopicCopy::for_node(&service.bucket(), &closed_ticket(), writer, &secret(2));
-    assert!(matches!(refused, Err(BucketError::Invalid(_))));
+    assert_matches!(refused, Err(BucketError::Invalid(_)));
 
     let (head, _) = own.bucket.get(HEAD, None).await.unwrap();
     let other_topic = osier_core::TopicId::from_bytes([3; 32]);
@@ -64,7 +66,7 @@ async fn only_the_writers_key_finds_and_opens_a_closed_topic() {
         own_copy(&service, &sibling, 1),
     ] {
         let found = guess.manifest().await;
-        assert!(matches!(found, Err(BucketError::Missing(_))));
+        assert_matches!(found, Err(BucketError::Missing(_)));
         let opened = guess.keys.open::<()>(Purpose::Head, &head);
         assert_eq!(opened, Err("it does not decrypt"));
     }
@@ -90,7 +92,7 @@ async fn a_roster_grows_by_parts_and_is_repaired() {
     for (rows, full_parts) in [(1, 0), (3, 1), (5, 2)] {
         let roster = roster_of(rows);
         store_roster(&copy, &roster).await;
-        assert!(copy.roster().await.unwrap() == roster);
+        assert_eq!(copy.roster().await.unwrap(), roster);
         assert!(copy.has_roster(&roster).await.unwrap());
         assert!(!copy.has_roster(&roster_of(rows + 1)).await.unwrap());
         assert_eq!(parts(&service).len(), full_parts);
@@ -99,7 +101,7 @@ async fn a_roster_grows_by_parts_and_is_repaired() {
     service.tamper(&parts(&service)[0], Some("damaged".into()));
     assert!(copy.roster().await.is_err_and(|error| error.is_damage()));
     store_roster(&copy, &roster_of(5)).await;
-    assert!(copy.roster().await.unwrap() == roster_of(5));
+    assert_eq!(copy.roster().await.unwrap(), roster_of(5));
 }
 
 /// BKT-210.
@@ -110,5 +112,5 @@ async fn a_late_upload_does_not_replace_a_newer_roster() {
     let late = copy.stored_roster().await.unwrap();
     store_roster(&copy, &roster_of(2)).await;
     copy.replace_roster(late, &roster_of(1)).await.unwrap_err();
-    assert!(copy.roster().await.unwrap() == roster_of(2));
+    assert_eq!(copy.roster().await.unwrap(), roster_of(2));
 }

@@ -1,6 +1,8 @@
 //! A bucket survives the loss of any object, a wrong clock and a failing service (`BKT-207`,
 //! `BKT-8`).
 
+use std::assert_matches;
+
 use parking_lot::Mutex;
 
 use super::*;
@@ -45,7 +47,7 @@ async fn a_lost_head_does_not_let_a_shorter_log_shrink_the_bucket() {
     rig.upload(&entries, 0).await;
     fs::remove_file(rig.path(HEAD)).unwrap();
     let refused = rig.send(at(&entries[..4], 1)).await.unwrap_err();
-    assert!(matches!(refused, BucketError::Ahead(_)), "{refused}");
+    assert_matches!(refused, BucketError::Ahead(_));
     rig.upload(&entries, 2).await;
     rig.assert_holds(&entries).await;
 }

@@ -223,8 +223,7 @@ fn about(member: String, action: Action) -> Change {
 fn own_devices(roster: &Roster) -> &[Hex] {
     let mut members = roster.members.iter();
     let me = members.find(|member| Some(&member.id) == roster.me.as_ref());
-    me.map(|member| member.devices.as_slice())
-        .unwrap_or_default()
+    me.map_or_default(|member| member.devices.as_slice())
 }
 
 /// What a change has done. `devices` are this member's before it, and `roster` is the one after it.

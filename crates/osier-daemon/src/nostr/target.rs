@@ -75,7 +75,7 @@ fn belongs_to_an_app(osier: &Osier, topic: &Topic) -> Result<bool> {
 
 /// Adds the configured routes to `default`, and checks that every topic is served.
 pub(super) fn routed(osier: &Osier, relay: &RelayConfig, default: Option<Topic>) -> Result<Target> {
-    let mut target = default.map(Target::to).unwrap_or_default();
+    let mut target = default.map_or_default(Target::to);
     for route in &relay.routes {
         let topic = route_topic(osier, relay, &route.topic)?;
         target.route(route.filter.clone(), topic);

@@ -1,5 +1,7 @@
 //! Known bugs of other implementations, by case id.
 
+use std::assert_matches;
+
 use osier_nostr::{Filter, Hidden, Page, Published, nip::nip77::NegSession};
 use osier_store::Storage;
 
@@ -193,7 +195,7 @@ fn case_nr_10_deletions_apply_whenever_they_come_and_are_served() {
     assert_eq!(fixture.ids("{}", &nobody, 99), [deletion.id()]);
     let again = fixture.view().admit(&at(10), seconds(99)).unwrap();
     assert_eq!(again, Admission::Hidden(Hidden::Deleted));
-    assert!(matches!(again.answer(), Some(Published::Refused(_))));
+    assert_matches!(again.answer(), Some(Published::Refused(_)));
     fixture.commit(&[at(30)]);
     assert_eq!(
         fixture.ids(r#"{"kinds":[30000]}"#, &nobody, 99),

@@ -1,6 +1,6 @@
 //! Entries that arrive without some text, and gain it from a later copy (`CMP-43`).
 
-use std::slice::from_ref;
+use std::{assert_matches, slice::from_ref};
 
 use osier_core::{DropReason, Entry, SignedEntry, Verified, WireEntry, testing::topic};
 use osier_nostr::{
@@ -179,10 +179,7 @@ fn a_hidden_event_does_not_come_back() {
             receive(&fixture, &full);
             // The entry has moved to the end of the log.
             let reasons = gone(&fixture);
-            assert!(
-                matches!(reasons[..], [.., Some(_), None]),
-                "{case}: {reasons:?}"
-            );
+            assert_matches!(reasons[..], [.., Some(_), None], "{case}: {reasons:?}");
         }
     }
 }

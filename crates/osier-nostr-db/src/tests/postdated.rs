@@ -1,5 +1,7 @@
 //! Case N2-26 (NOS-208): events dated far ahead must not lock their author out.
 
+use std::assert_matches;
+
 use osier_core::{Role, testing::topic};
 use osier_nostr::{Event, EventId, Hidden, testing};
 use osier_store::{Retention, TopicRecord, testing::SimDisk};
@@ -57,7 +59,7 @@ fn upgraded(events: &[Event], keep: u64) -> Fixture {
         old.commit_one(event);
     }
     old.store().prune(topic(), MILLIS + 60_000, None).unwrap();
-    assert!(matches!(admit(&old, &list(NOW)), Admission::Hidden(_)));
+    assert_matches!(admit(&old, &list(NOW)), Admission::Hidden(_));
     let mut state = meta::state(&Settings::default());
     state[..4].copy_from_slice(&2_u32.to_be_bytes());
     old.store()

@@ -1,5 +1,7 @@
 //! Cached counts, sketches, and the limits of a query.
 
+use std::assert_matches;
+
 use osier_nostr::{CommonQuery, Event, nip::nip45::HllRule, testing};
 use osier_store::Storage;
 
@@ -108,9 +110,9 @@ fn a_query_that_reads_too_much_is_refused() {
             records.map(|records| records.len().unwrap()),
         )
     };
-    assert!(matches!(ask(&fixture, &both), (Ok(10), Ok(10))));
+    assert_matches!(ask(&fixture, &both), (Ok(10), Ok(10)));
     fixture.commit(&events[10..]);
-    assert!(matches!(ask(&fixture, &one), (Ok(11), Ok(11))));
+    assert_matches!(ask(&fixture, &one), (Ok(11), Ok(11)));
     let (counted, records) = ask(&fixture, &both);
     for refused in [counted, records] {
         let error = refused.unwrap_err();
@@ -136,9 +138,9 @@ fn a_sketch_that_reads_too_much_is_left_out() {
         answer.map(|answer| (answer.count, answer.sketch.is_some()))
     };
     fixture.commit(&events[..10]);
-    assert!(matches!(ask(&fixture), Ok((10, true))));
+    assert_matches!(ask(&fixture), Ok((10, true)));
     fixture.commit(&events[10..]);
-    assert!(matches!(ask(&fixture), Ok((20, false))));
+    assert_matches!(ask(&fixture), Ok((20, false)));
 }
 
 /// NOS-60: what one filter has no room for may have been sent for another.

@@ -144,7 +144,7 @@ impl Recorder {
     }
 
     fn with<T: Default>(&self, run: impl FnOnce(&mut Recording) -> T) -> T {
-        self.0.lock().as_mut().map(run).unwrap_or_default()
+        self.0.lock().as_mut().map_or_default(run)
     }
 }
 

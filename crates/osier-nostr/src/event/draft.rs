@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use secp256k1::{Keypair, Secp256k1, SecretKey};
+use secp256k1::{Keypair, schnorr};
 
 use super::{Event, Fields, UnverifiedEvent};
 use crate::{
@@ -19,20 +19,16 @@ pub struct EventKey(Keypair);
 impl EventKey {
     /// Returns `None` for zero and for values beyond the curve order.
     pub fn from_bytes(bytes: &[u8; 32]) -> Option<Self> {
-        let secret = SecretKey::from_slice(bytes).ok()?;
-        Some(Self(Keypair::from_secret_key(
-            &Secp256k1::signing_only(),
-            &secret,
-        )))
+        Keypair::from_secret_bytes(*bytes).ok().map(Self)
     }
 
     pub fn pubkey(&self) -> PublicKey {
-        PublicKey::from_bytes(self.0.x_only_public_key().0.serialize())
+        PublicKey::from_bytes(self.0.x_only_public_key().0.to_byte_array())
     }
 
     /// A message authentication code under a key derived for `context`.
     pub(crate) fn mac(&self, context: &str, message: &[u8]) -> [u8; 32] {
-        let key = blake3::derive_key(context, &self.0.secret_bytes());
+        let key = blake3::derive_key(context, &self.0.to_secret_bytes());
         blake3::keyed_hash(&key, message).into()
     }
 }
@@ -63,7 +59,7 @@ impl EventDraft {
     pub fn sign(&self, key: &EventKey) -> Event {
         let pubkey = key.pubkey();
         let id = self.fields(&pubkey).hash();
-        let signed = Secp256k1::signing_only().sign_schnorr_no_aux_rand(id.as_bytes(), &key.0);
+        let signed = schnorr::sign_no_aux_rand(id.as_bytes(), &key.0);
         let signature = Signature::from_bytes(signed.to_byte_array());
         UnverifiedEvent::new(id, pubkey, self.clone(), signature).0
     }

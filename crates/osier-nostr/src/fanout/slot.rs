@@ -61,10 +61,7 @@ impl Slot {
 const SAMPLE: usize = 64;
 
 pub(super) fn values_of(filter: &Filter, letter: Letter) -> &[Box<str>] {
-    filter
-        .tag(letter)
-        .map(TagCondition::values)
-        .unwrap_or_default()
+    filter.tag(letter).map_or_default(TagCondition::values)
 }
 
 /// Estimates how often a filter registered under `values` would be evaluated.

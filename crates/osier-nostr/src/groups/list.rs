@@ -38,7 +38,7 @@ impl Groups {
 
     /// New versions of the lists that are missing from `stored` or differ from the state.
     pub fn update_lists(&self, id: &str, stored: &[Event], now: Seconds) -> ListUpdate {
-        let lists = self.read().groups.get(id).map(lists).unwrap_or_default();
+        let lists = self.read().groups.get(id).map_or_default(lists);
         let mut update = ListUpdate::default();
         for (kind, mut tags) in lists {
             tags.insert(0, tag("d", &[id]));

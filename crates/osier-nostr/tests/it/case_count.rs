@@ -1,5 +1,7 @@
 //! Cases of the area "COUNT, HLL, EOSE".
 
+use std::assert_matches;
+
 use osier_core::{Duration, Instant};
 use osier_nostr::{
     CountAnswer, Ending, EventDraft, Filter, OutboundRequest, PublicKey, Reason, RelayMessage,
@@ -224,7 +226,7 @@ fn case_ct_10_the_four_endings_of_a_request_are_distinguished() {
 
     // An event and the end in one read: the event is handed on first.
     let mut drained = ask();
-    assert!(matches!(say(&mut drained, &found), Step::Event(_)));
+    assert_matches!(say(&mut drained, &found), Step::Event(_));
     let end = say(&mut drained, r#"["EOSE","s",["finish"]]"#);
     assert_eq!(end, Step::Ended(Ending::Drained));
     assert_eq!(say(&mut drained, &found), Step::None);
@@ -243,11 +245,8 @@ fn case_ct_10_the_four_endings_of_a_request_are_distinguished() {
     // Proving it took a while, which is not the relay's silence.
     walled.again(start.after(patience));
     assert_eq!(walled.tick(start.after(patience)), Step::None);
-    assert!(matches!(say(&mut walled, &found), Step::Event(_)));
-    assert!(matches!(
-        say(&mut walled, wall),
-        Step::Ended(Ending::Refused(_))
-    ));
+    assert_matches!(say(&mut walled, &found), Step::Event(_));
+    assert_matches!(say(&mut walled, wall), Step::Ended(Ending::Refused(_)));
 
     let mut silent = ask();
     say(&mut silent, r#"["NOTICE","busy"]"#);

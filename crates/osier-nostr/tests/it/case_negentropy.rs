@@ -1,5 +1,7 @@
 //! Cases of the area "negentropy".
 
+use std::assert_matches;
+
 use data_encoding::HEXLOWER as HEX;
 use osier_core::{Duration, Instant};
 use osier_nostr::{
@@ -174,10 +176,7 @@ fn case_ng_05_a_deleted_event_does_not_come_back() {
     // A does not have X as far as a sync can see; B offers it, and A refuses it.
     assert_eq!(set(&a, &kinds_1).as_slice(), []);
     assert_eq!(set(&b, &kinds_1).as_slice(), [item(&x)]);
-    assert!(matches!(
-        a.publish(&x, now()),
-        osier_nostr::Published::Refused(_)
-    ));
+    assert_matches!(a.publish(&x, now()), osier_nostr::Published::Refused(_));
     b.receive(&deletion);
     assert_eq!(set(&b, &kinds_1), set(&a, &kinds_1));
     assert_eq!(set(&b, &filter("{}")), set(&a, &filter("{}")));

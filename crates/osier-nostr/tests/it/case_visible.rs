@@ -1,5 +1,7 @@
 //! Cases of the area "Nostr relay": what is hidden, from whom, on every path; NIP-11.
 
+use std::assert_matches;
+
 use osier_nostr::{
     Event, Published, Seconds, Settings,
     nip::{
@@ -39,7 +41,7 @@ fn case_nr_08_the_lowest_id_wins_on_every_node() {
     let mut two = Oracle::default();
     one.publish(low, now());
     let refused = one.publish(high, now());
-    assert!(matches!(refused, Published::Refused(why) if why.text().starts_with("blocked: ")));
+    assert_matches!(refused, Published::Refused(why) if why.text().starts_with("blocked: "));
     two.publish(high, now());
     assert_eq!(two.publish(low, now()), Published::Stored);
     // Sync: each takes what the other has.

@@ -1,5 +1,7 @@
 //! The machine of a connection: every input for every state of a request.
 
+use std::assert_matches;
+
 use osier_core::Instant;
 use osier_nostr::{
     Commit, Connection, ConnectionId, CountAnswer, Generation, Input, Now, Output, Prefix,
@@ -124,8 +126,9 @@ fn nothing_is_sent_for_a_request_that_is_over() {
 fn stored_and_live_events_have_no_gap_or_duplicate() {
     let mut machine = Machine::new();
     let out = machine.text(r#"["REQ","s",{"kinds":[1]}]"#);
-    assert!(
-        matches!(&out[..], [Output::Subscribe { .. }, Output::Scan { .. }]),
+    assert_matches!(
+        &out[..],
+        [Output::Subscribe { .. }, Output::Scan { .. }],
         "in this order"
     );
     let generation = Generation(1);
@@ -206,8 +209,9 @@ fn limit_zero_skips_events_committed_before_the_request() {
     let mut machine = Machine::new();
     let out = machine.text(r#"["REQ","s",{"kinds":[1],"limit":0}]"#);
     let generation = Generation(1);
-    assert!(
-        matches!(&out[..], [Output::Subscribe { .. }, Output::Mark { .. }]),
+    assert_matches!(
+        &out[..],
+        [Output::Subscribe { .. }, Output::Mark { .. }],
         "{out:?}"
     );
     let eose = frames(&machine.input(Input::ScanEnded {
@@ -329,7 +333,7 @@ fn unanswered_events_make_the_client_wait() {
     let text = format!("[\"EVENT\",{}]", event.json());
     for _ in 0..limit::UNANSWERED_EVENTS_MAX / 2 {
         assert!(machine.connection.wants_input());
-        assert!(matches!(&machine.text(&text)[..], [Output::Verify { .. }]));
+        assert_matches!(&machine.text(&text)[..], [Output::Verify { .. }]);
     }
     assert!(!machine.connection.wants_input());
     let id = event.id();
@@ -363,11 +367,11 @@ fn policy_refusals_give_a_reason() {
     };
     let reason = |event| frames(&admit(event)).first().cloned().unwrap_or_default();
     let at = |seconds| testing::note(1, seconds, "x");
-    assert!(matches!(&admit(at(1_000_900))[..], [Output::Append(_)]));
+    assert_matches!(&admit(at(1_000_900))[..], [Output::Append(_)]);
     assert!(reason(at(1_000_901)).contains("invalid: the event is dated"));
     assert!(reason(testing::event(1, 5, 22_242, &[], "")).contains("invalid: "));
     assert!(reason(testing::event(1, 5, 1, &[&["expiration", "7"]], "")).contains("expired"));
     assert!(reason(testing::event(1, 5, 1, &[&["-"]], "")).contains("auth-required: "));
     let ephemeral = testing::event(1, 5, 20_000, &[], "");
-    assert!(matches!(&admit(ephemeral)[..], [Output::Broadcast(_)]));
+    assert_matches!(&admit(ephemeral)[..], [Output::Broadcast(_)]);
 }

@@ -288,7 +288,7 @@ impl Store {
     /// The start of 1970 if nothing is held.
     pub(super) fn proven_time(&self) -> Timestamp {
         let proven = self.proven.as_ref();
-        proven.map(|held| held.time()).unwrap_or_default()
+        proven.map_or_default(|held| held.time())
     }
 
     pub(super) const fn is_in_reach(&self) -> bool {

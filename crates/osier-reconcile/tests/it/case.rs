@@ -1,5 +1,7 @@
 //! Known bugs of other negentropy implementations, by case id.
 
+use std::assert_matches;
+
 use osier_reconcile::{
     FrameLimit, FrameWriter, Initiator, Item, Opening, ReconcileError, Responder, VERSION,
     VectorStorage,
@@ -65,7 +67,7 @@ fn case_ng_07_a_foreign_version_is_answered_with_ours() {
             other => panic!("{other:?}"),
         }
         let again = initiator.reconcile(&set, &[VERSION]);
-        assert!(matches!(again, Err(ReconcileError::Ended)));
+        assert_matches!(again, Err(ReconcileError::Ended));
     }
 }
 

@@ -1,6 +1,6 @@
 //! Invalid frames and faulty peers cause errors in bounded time and memory.
 
-use std::convert::Infallible;
+use std::{assert_matches, convert::Infallible};
 
 use osier_reconcile::{
     Bound, Frame, FrameLimit, FrameWriter, Initiator, Misbehaved, Opening, Payload, Progress,
@@ -46,7 +46,7 @@ fn a_stalling_peer_ends_the_exchange() {
     writer.fingerprint(&Bound::INFINITY, &[0; 16]);
     let reply = writer.finish();
     let (rounds, outcome) = against(&set, &Opening::default(), |_, _| reply.clone());
-    assert!(matches!(broken(&outcome), Some(Misbehaved::Stalled { .. })));
+    assert_matches!(broken(&outcome), Some(Misbehaved::Stalled { .. }));
     assert_eq!(rounds, STALL_ROUNDS_MAX + 1);
 }
 
@@ -108,7 +108,7 @@ fn a_responder_enforces_its_round_limit() {
     }
     let refused = responder.answer(&set, &[VERSION]);
     let rule = Misbehaved::TooManyRounds { rounds: 2 };
-    assert!(matches!(refused, Err(ReconcileError::Misbehaved(broken)) if broken == rule));
+    assert_matches!(refused, Err(ReconcileError::Misbehaved(broken)) if broken == rule);
 }
 
 #[test]

@@ -12,7 +12,7 @@ use hyper::{
     upgrade::OnUpgrade,
 };
 use iroh_relay::{
-    http::{ProtocolVersion, RELAY_PATH, RELAY_PROBE_PATH},
+    http::{ProtocolVersion, RELAY_PROBE_RELATIVE_PATH, RELAY_RELATIVE_PATH},
     protos::{handshake, streams::StreamError},
     server::{Access, OnDisconnectGuard, client::Config, streams::RelayedStream},
 };
@@ -33,6 +33,10 @@ use crate::{
 };
 
 const LANDING_TEXT: &str = "This is an iroh relay. Nodes connect to it at /relay.\n";
+
+/// From version 3, a client also signs the URL that it has dialled. That protects only a relay that
+/// refuses the older versions, and released nodes speak no newer one than this.
+const VERSION_MAX: ProtocolVersion = ProtocolVersion::V2;
 
 /// Whom a port serves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -86,6 +90,7 @@ impl Site for Port {
         &self.shared.tasks
     }
 
+    #[expect(clippy::unused_async_trait_impl, reason = "the Nostr port waits here")]
     async fn answer(self: Arc<Self>, request: Request<Incoming>, from: IpAddr) -> HttpResponse {
         if IrohRelay::is_request(&request) {
             return answer(&self.shared, self.entrance, request, from);
@@ -108,9 +113,11 @@ impl IrohRelay {
             return false;
         }
         let is_websocket = asks_for_websocket(request.headers());
-        match request.uri().path() {
-            RELAY_PATH => is_websocket && protocol_version(request.headers()).is_some(),
-            RELAY_PROBE_PATH => !is_websocket && !asks_for_document(request),
+        match route(request) {
+            Some(RELAY_RELATIVE_PATH) => {
+                is_websocket && protocol_version(request.headers()).is_some()
+            }
+            Some(RELAY_PROBE_RELATIVE_PATH) => !is_websocket && !asks_for_document(request),
             _ => false,
         }
     }
@@ -127,7 +134,7 @@ fn answer(
     mut request: Request<Incoming>,
     from: IpAddr,
 ) -> HttpResponse {
-    if request.uri().path() == RELAY_PROBE_PATH {
+    if route(&request) == Some(RELAY_PROBE_RELATIVE_PATH) {
         return closing(pong());
     }
     let upgraded = hyper::upgrade::on(&mut request);
@@ -162,6 +169,11 @@ fn answer(
     switched.map(|()| Full::default())
 }
 
+/// The path as iroh names it: relative to the relay's URL.
+fn route(request: &Request<Incoming>) -> Option<&str> {
+    request.uri().path().strip_prefix('/')
+}
+
 /// A node chooses its home relay by the time that this answer takes, and a page of any origin must
 /// be able to read it.
 fn pong() -> HttpResponse {
@@ -179,6 +191,7 @@ fn protocol_version(headers: &HeaderMap) -> Option<ProtocolVersion> {
         .filter_map(|line| line.to_str().ok())
         .flat_map(|line| line.split(','))
         .filter_map(|name| ProtocolVersion::match_from_str(name.trim()))
+        .filter(|version| *version <= VERSION_MAX)
         .max()
 }
 
@@ -207,6 +220,10 @@ async fn register(shared: &Arc<Shared>, applicant: Applicant) -> Result<(), Stre
     let upgraded = applicant.upgraded.await.map_err(StreamError::from_std)?;
     let mut link = Link::new(Arc::clone(shared), upgraded, applicant.permit).await;
     // TLS ends at the proxy, so the client can only prove its id by signing a challenge.
+    #[expect(
+        deprecated,
+        reason = "its successor serves only versions beyond `VERSION_MAX`"
+    )]
     let proof = handshake::serverside(&mut link, None).await;
     let proof = proof.map_err(StreamError::from_std)?;
     let node = NodeId::from_bytes(*proof.client_key.as_bytes());

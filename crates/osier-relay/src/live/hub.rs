@@ -166,6 +166,8 @@ fn apply_in_steps(shard: &mut MutexGuard<'_, Shard>, mut filter: FanoutUpdate) {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use osier_nostr::{
         Generation,
         nip::nip17::{Gate, Viewer},
@@ -218,8 +220,9 @@ mod tests {
         hub.register(&handles[2]);
         for handle in &handles {
             let events = handle.take_events();
-            assert!(
-                matches!(events[0], ConnectionEvent::Close(CloseReason::Shutdown)),
+            assert_matches!(
+                events[0],
+                ConnectionEvent::Close(CloseReason::Shutdown),
                 "{events:?}"
             );
         }

@@ -94,7 +94,7 @@ impl RelayLink {
         match ending {
             Ending::Refused(reason) => self.refused(action, &reason_text(reason)),
             Ending::Silent { notice } => {
-                let notice = notice.as_ref().map(reason_text).unwrap_or_default();
+                let notice = notice.as_ref().map_or_default(reason_text);
                 self.silent(action, &notice)
             }
             Ending::Drained | Ending::Truncated { .. } => self.silent(action, ""),

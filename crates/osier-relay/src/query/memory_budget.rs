@@ -65,7 +65,7 @@ fn change(sum: &AtomicU64, from: u64, to: u64, max: u64) -> bool {
         let after = sum - from + to;
         (after <= max || to <= from).then_some(after)
     };
-    let outcome = sum.fetch_update(Ordering::SeqCst, Ordering::SeqCst, changed);
+    let outcome = sum.try_update(Ordering::SeqCst, Ordering::SeqCst, changed);
     outcome.is_ok()
 }
 

@@ -273,6 +273,8 @@ fn size(live: &Live) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use osier_nostr::testing;
 
     use super::*;
@@ -300,11 +302,9 @@ mod tests {
             handle.deliver(Generation(1), &event);
         }
         let event = handle.take_events();
-        assert!(
-            matches!(
-                event.front(),
-                Some(ConnectionEvent::Close(CloseReason::Overflow))
-            ),
+        assert_matches!(
+            event.front(),
+            Some(ConnectionEvent::Close(CloseReason::Overflow)),
             "{event:?}"
         );
         assert_eq!(event.len(), 1);
@@ -331,16 +331,16 @@ mod tests {
             handle.take_events().pop_front()
         };
         assert!(check_timeouts(29).is_none());
-        assert!(matches!(check_timeouts(31), Some(ConnectionEvent::Ping)));
+        assert_matches!(check_timeouts(31), Some(ConnectionEvent::Ping));
         assert!(check_timeouts(40).is_none(), "once in a while");
         handle.record_input(41);
         assert!(check_timeouts(70).is_none());
-        assert!(matches!(check_timeouts(75), Some(ConnectionEvent::Ping)));
-        assert!(matches!(check_timeouts(106), Some(ConnectionEvent::Ping)));
-        assert!(matches!(
+        assert_matches!(check_timeouts(75), Some(ConnectionEvent::Ping));
+        assert_matches!(check_timeouts(106), Some(ConnectionEvent::Ping));
+        assert_matches!(
             check_timeouts(131),
             Some(ConnectionEvent::Close(CloseReason::Idle))
-        ));
+        );
     }
 
     /// Input from a slow reader is paused, so its pongs go unseen.
@@ -355,12 +355,12 @@ mod tests {
         assert!(check_timeouts(31).is_none() && check_timeouts(500).is_none());
         handle.set_reading(true, || 600);
         assert!(check_timeouts(629).is_none());
-        assert!(matches!(check_timeouts(631), Some(ConnectionEvent::Ping)));
+        assert_matches!(check_timeouts(631), Some(ConnectionEvent::Ping));
         handle.set_reading(true, || 650);
-        assert!(matches!(
+        assert_matches!(
             check_timeouts(691),
             Some(ConnectionEvent::Close(CloseReason::Idle))
-        ));
+        );
     }
 
     /// NOS-47.

@@ -1,6 +1,6 @@
 //! The built-in iroh relay, with iroh's own client.
 
-use std::{net::SocketAddr, num::NonZeroU32, time::Duration};
+use std::{assert_matches, net::SocketAddr, num::NonZeroU32, time::Duration};
 
 use futures_util::{SinkExt, StreamExt};
 use iroh::{RelayUrl, SecretKey, dns::DnsResolver};
@@ -108,7 +108,7 @@ async fn connect(url: &str, n: u8) -> Result<Client, String> {
     let ping = client.send(ClientToRelayMsg::Ping([0; 8])).await;
     ping.expect("it is open");
     let pong = timeout(PATIENCE, client.next()).await.expect("an answer");
-    assert!(matches!(pong, Some(Ok(RelayToClientMsg::Pong(_)))));
+    assert_matches!(pong, Some(Ok(RelayToClientMsg::Pong(_))));
     Ok(client)
 }
 

@@ -72,8 +72,7 @@ impl Roster {
                 listed
                     .ended
                     .get(&device)
-                    .map(|ended| ended.cut.clone())
-                    .unwrap_or_default(),
+                    .map_or_default(|ended| ended.cut.clone()),
             ),
         }
     }

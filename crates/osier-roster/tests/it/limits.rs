@@ -1,5 +1,7 @@
 //! Each limit, and one step beyond it (`ROS-13`).
 
+use std::assert_matches;
+
 use osier_core::{
     EntryHash, KeyCache, RecordHash, Timestamp, limit::SPACE_TOPICS_MAX, testing::secret,
 };
@@ -157,7 +159,7 @@ fn in_an_upgraded_space_a_member_adds_records_slowly() {
         let mut opened = 0;
         while opened <= MEMBER_ADDITIONS_BURST {
             if let Err(refusal) = club.ask(EVE, Change::OpenDeviceLink(links.next().unwrap())) {
-                assert!(matches!(refusal, Refusal::TooOften(_)), "{refusal}");
+                assert_matches!(refusal, Refusal::TooOften(_));
                 break;
             }
             club.does(EVE, keep(&[EVE]));

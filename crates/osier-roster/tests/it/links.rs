@@ -1,6 +1,6 @@
 //! Invites, devices and recovery.
 
-use std::num::NonZeroU32;
+use std::{assert_matches, num::NonZeroU32};
 
 use osier_core::{KeyCache, Timestamp, testing::secret};
 use osier_roster::{
@@ -36,7 +36,7 @@ fn a_crowd_joins_at_once_up_to_the_uses() {
     // Every node counts the uses.
     let forged = club.forge(&club.join_request(22, INVITE));
     let offered = club.log.offer(&[forged]);
-    assert!(matches!(offered, Err(Rejection::Invalid { .. })));
+    assert_matches!(offered, Err(Rejection::Invalid { .. }));
 }
 
 /// `ROS-20`.

@@ -1,5 +1,7 @@
 //! Moving a space, handing it over, and forks.
 
+use std::assert_matches;
+
 use osier_core::{Cut, testing::secret};
 use osier_roster::{Change, Halt, MemberRole, Record, Refusal, Rejection, Sequencer};
 
@@ -181,10 +183,7 @@ fn the_records_before_an_invalid_one_are_kept() {
     club.does(ADMIN, remove(EVE, true));
     let mut records = club.log.records().to_vec();
     records.push(club.forge(&club.request(BOB, remove(ADMIN, true))));
-    assert!(matches!(
-        reader.log.offer(&records),
-        Err(Rejection::Invalid { .. })
-    ));
+    assert_matches!(reader.log.offer(&records), Err(Rejection::Invalid { .. }));
     assert_eq!(reader.roster(), club.roster());
 
     let mut behind = Club::founded();

@@ -19,7 +19,7 @@ pub(super) fn encode(own: &EndpointAddr, relay: Option<RelayUrl>) -> PeerData {
     addresses.sort_by_key(|address| !is_public(address.ip()));
     addresses.truncate(ADDRESSES_GOSSIPED_MAX);
     let location: Location = (relay, addresses.into_iter().collect());
-    PeerData::new(postcard::to_stdvec(&location).unwrap_or_default())
+    PeerData::new(postcard::to_vec(&location).unwrap_or_default())
 }
 
 /// Malformed data yields no addresses.

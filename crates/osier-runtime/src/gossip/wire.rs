@@ -41,7 +41,7 @@ impl Frame {
     pub(super) fn encode(message: &Message<EndpointId>) -> Option<Self> {
         // The encoding starts with the swarm id, which the stream header already carries. Its last
         // bytes are overwritten with the length prefix to avoid a copy.
-        let mut bytes = postcard::to_stdvec(message).ok()?;
+        let mut bytes = postcard::to_vec(message).ok()?;
         let length = bytes.len().checked_sub(ID_BYTES)?;
         if length > MESSAGE_BYTES_MAX {
             return None;

@@ -233,6 +233,8 @@ impl Drop for ConnectionPermit {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn from(ip: &str) -> Origin {
@@ -282,10 +284,7 @@ mod tests {
         }
         assert_eq!(permits.len(), CONNECTIONS_ACCEPTED_MAX / UNVERIFIED_SHARE);
         let peer = from("192.0.2.1");
-        assert!(matches!(
-            admission.admit(peer, false),
-            AdmissionDecision::Verify
-        ));
+        assert_matches!(admission.admit(peer, false), AdmissionDecision::Verify);
         assert!(admit(&admission, peer).is_some());
     }
 

@@ -1,5 +1,7 @@
 //! A failed node stops and reports the cause.
 
+use std::assert_matches;
+
 use bytes::Bytes;
 use osier_core::{Kind, Role};
 use osier_runtime::NodeError;
@@ -29,10 +31,7 @@ async fn a_disk_failure_stops_the_node_and_reports_the_cause() {
     );
 
     let why = within("the node's end", node.ended()).await;
-    assert!(
-        matches!(why, Some(NodeError::StoreUnusable { .. })),
-        "{why:?}"
-    );
+    assert_matches!(why, Some(NodeError::StoreUnusable { .. }));
     let late = node.topics().await.unwrap_err();
     assert_eq!(Some(late), why);
 }

@@ -1,5 +1,7 @@
 //! Two nodes converge and report it.
 
+use std::assert_matches;
+
 use osier_core::{Coverage, Role};
 use osier_status::{Convergence, EntryPhase, SyncEvent, TopicPhase};
 
@@ -18,7 +20,7 @@ async fn a_joiner_is_told_complete_with_evidence_and_then_gets_live_entries() {
     open(&joiner, &ticket_through(&[&archive]), Role::Peer).await;
     let mut events = joiner.events(topic()).await.unwrap();
     let first = within("the first event", events.next()).await.unwrap();
-    assert!(matches!(first.1, SyncEvent::State(_)), "{first:?}");
+    assert_matches!(first.1, SyncEvent::State(_), "{first:?}");
 
     let synced = match first.1 {
         SyncEvent::State(state) if state.synced.is_some() => state.synced.unwrap(),

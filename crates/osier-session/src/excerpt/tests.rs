@@ -1,6 +1,6 @@
 //! Excerpts between the two machines, and selection against a sorted list.
 
-use std::sync::Arc;
+use std::{assert_matches, sync::Arc};
 
 use osier_core::{
     Entry, Instant, KeyCache, Kind, Signed, Timestamp, Verified,
@@ -88,10 +88,10 @@ fn exchange_between(
     let [Message::Hello(hello), Message::Extent(_)] = &sent(&mut client)[..] else {
         panic!("the request is two messages");
     };
-    assert!(matches!(
+    assert_matches!(
         hello.kind(),
         Some(RequestKind::Excerpt | RequestKind::Query)
-    ));
+    );
     let mut provider = ExcerptProvider::accept(config.provider_config(), hello, now).unwrap();
     provider.handle(Message::Extent(served), now);
     let mut answer = sent(&mut provider);

@@ -150,7 +150,7 @@ impl RefreshClient {
             (State::Receiving(mut incoming), Message::Checkpoints(checkpoints)) => {
                 incoming.omits_store = self.omits_known_store(&checkpoints.own);
                 let own = checkpoints.own.clone().trust_stored();
-                incoming.providers_time = Some(own.map(|own| own.time).unwrap_or_default());
+                incoming.providers_time = Some(own.map_or_default(|own| own.time));
                 self.channel.on_checkpoints(checkpoints)?;
                 self.receive(incoming, now)
             }

@@ -2,6 +2,8 @@
 
 mod framing;
 
+use std::assert_matches;
+
 use osier_core::{
     EntryHash, LinkKey, MemberId, RecordHash, Seq, Timestamp, encode_canonical, testing::secret,
 };
@@ -407,10 +409,10 @@ fn a_position_has_only_terms_and_few_samples() {
         )))]
     };
     for mut side in sides() {
-        assert!(matches!(
+        assert_matches!(
             deliver(&mut side, message(&[], SAMPLES_MAX))[..],
             [Told::Message(_)]
-        ));
+        );
     }
     let rule = "CLO-5: a position has terms, and at most 64 samples";
     for invalid in [

@@ -1,5 +1,7 @@
 //! What a provider chooses, and what a client accepts (`LGT-20`). The simulator's scenarios have the whole stories.
 
+use std::assert_matches;
+
 use osier_core::{
     KeyCache, SetSum,
     testing::{Chain, secret, topic},
@@ -74,7 +76,7 @@ fn nothing_is_asked_if_the_cache_has_the_screen_or_the_provider_is_of_release_0_
         ..archive()
     };
     for archive in [full, whole, earlier] {
-        assert!(matches!(plan(&archive, Vec::new()), Step::Store(None)));
+        assert_matches!(plan(&archive, Vec::new()), Step::Store(None));
     }
 }
 

@@ -1,5 +1,7 @@
 //! A standby between the two machines, with the test in the engine's place.
 
+use std::assert_matches;
+
 use osier_core::{
     Currency, Entry, Instant, Seq, StoreId, Tips, Verified, Version,
     testing::{Chain, secret},
@@ -155,7 +157,7 @@ fn a_cache_that_lacks_an_entry_is_recalled_although_its_provider_has_not_changed
     let [SessionOutput::AtPlace(0, only)] = &outputs[..] else {
         panic!("{outputs:?}");
     };
-    assert!(matches!(**only, SessionOutput::Recalled));
+    assert_matches!(**only, SessionOutput::Recalled);
 }
 
 #[test]
@@ -196,8 +198,8 @@ fn a_cancelled_provider_shows_that_it_is_still_there() {
     provider.cancel(FailureReason::NotProvider, NOW);
     client.handle(sent(&mut provider).pop().unwrap(), NOW);
     let outputs = outputs(&mut client);
-    assert!(matches!(
+    assert_matches!(
         outputs[..],
         [SessionOutput::ClientEnded(ClientEnd::Refused { .. })]
-    ));
+    );
 }

@@ -1,5 +1,7 @@
 //! `CMP-41`, `CMP-209`: what a read of a bucket fetches for each goal.
 
+use std::assert_matches;
+
 use osier_core::{Checkpoint, Completeness, Instant, Timestamp};
 use osier_view::Lsn;
 
@@ -114,7 +116,7 @@ fn a_marker_of_another_node_announces_nothing() {
     for goal in [ReadGoal::Manifest, entries_after(None, 0)] {
         let read = read(&MemorySource::new(1), &entries(3, 6), 7, goal);
         assert_eq!(read.announced, None);
-        assert!(matches!(read.end, ReadEnd::Failed(BucketFault::Corrupt(_))));
+        assert_matches!(read.end, ReadEnd::Failed(BucketFault::Corrupt(_)));
     }
 }
 
@@ -144,7 +146,7 @@ fn an_older_marker_is_a_rollback() {
         with_runs: false,
     };
     let read = read(&MemorySource::new(1), &entries(3, 6), 2, goal);
-    assert!(matches!(read.end, ReadEnd::Failed(BucketFault::RolledBack)));
+    assert_matches!(read.end, ReadEnd::Failed(BucketFault::RolledBack));
 }
 
 #[test]
@@ -160,7 +162,7 @@ fn missing_text_is_fetched_from_an_unchanged_bucket_unless_already_looked_for() 
         [1, 2],
         "the first part is too old to have it"
     );
-    assert!(matches!(filling.end, ReadEnd::Verified(_)));
+    assert_matches!(filling.end, ReadEnd::Verified(_));
     assert_eq!(missing(&store), 0);
 }
 
@@ -169,6 +171,6 @@ fn a_bucket_that_lacks_the_text_too_is_still_verified() {
     let all = stripped(&entries(3, 6), &[3]);
     let store = MemorySource::with(1, &all);
     let read = read(&store, &all, 2, entries_after(None, 0));
-    assert!(matches!(read.end, ReadEnd::Verified(_)));
+    assert_matches!(read.end, ReadEnd::Verified(_));
     assert_eq!(missing(&store), 1);
 }

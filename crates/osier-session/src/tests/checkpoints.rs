@@ -87,7 +87,7 @@ fn each_side_sends_its_checkpoints_once_and_before_any_entry() {
         });
         assert_eq!(pair.run().evidence().version(), 3);
         let both = [Direction::ToClient, Direction::ToProvider];
-        assert!(pair.checkpoints_told == both.map(|side| (side, most.clone())));
+        assert_eq!(pair.checkpoints_told, both.map(|side| (side, most.clone())));
         for side in both {
             let sent = pair.sent.iter().filter(|(to, _)| *to == side);
             assert_eq!(sent.map(|(_, name)| *name).nth(1), Some("Checkpoints"));

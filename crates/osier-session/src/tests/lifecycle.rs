@@ -1,5 +1,7 @@
 //! Timeouts, keep-alives, broken connections and stores, and outdated tokens.
 
+use std::assert_matches;
+
 use osier_core::{Coverage, Duration, Instant, OrderKey};
 
 use super::*;
@@ -279,10 +281,7 @@ fn a_batch_that_is_not_stored_ends_the_session_as_our_own_fault() {
     pair.step();
     pair.client.durable(0, false, pair.now);
     pair.run();
-    assert!(matches!(
-        pair.client_end(),
-        ClientEnd::Fault(Fault::Local(_))
-    ));
+    assert_matches!(pair.client_end(), ClientEnd::Fault(Fault::Local(_)));
 }
 
 /// `SES-204`.

@@ -1,5 +1,7 @@
 //! The rows of the matrix about markers: one short test each (`CMP-6`, `CMP-8`).
 
+use std::assert_matches;
+
 use osier_core::{EntryHash, NodeId, RequestId, SessionId};
 
 use super::*;
@@ -104,7 +106,7 @@ fn a_second_marker_that_differs_is_a_fault() {
         if differs {
             assert_eq!(broken_rule(&pair), Violation::MarkerTwice);
         } else {
-            assert!(matches!(cut(&pair), CutReason::Count { said: 6, .. }));
+            assert_matches!(cut(&pair), CutReason::Count { said: 6, .. });
         }
     }
 }
@@ -134,10 +136,7 @@ fn marker_that_never_comes() {
         Message::Complete(_) => Vec::new(),
         other => vec![other],
     });
-    assert!(matches!(
-        pair.client_end(),
-        ClientEnd::Silent | ClientEnd::Lost
-    ));
+    assert_matches!(pair.client_end(), ClientEnd::Silent | ClientEnd::Lost);
     assert_eq!(client.hashes(topic()).len(), 5, "what came stays");
 }
 
@@ -253,8 +252,9 @@ fn dropped_batch_in_the_middle_is_asked_for_and_then_cut() {
         other => vec![other],
     });
     let said = 12;
-    assert!(
-        matches!(cut(&pair), CutReason::Count { said: s, received } if s == said && received < s)
+    assert_matches!(
+        cut(&pair),
+        CutReason::Count { said: s, received } if s == said && received < s
     );
     let asked = pair
         .sent
@@ -263,13 +263,13 @@ fn dropped_batch_in_the_middle_is_asked_for_and_then_cut() {
     assert_eq!(asked.count(), 1, "asked again once");
     assert!(pair.now.as_nanos() < 2_500_000_000);
     let rejected = pair.provider_ends.as_slice();
-    assert!(matches!(
+    assert_matches!(
         rejected,
         [ProviderEnd::Served {
             verdict: Verdict::Cut,
             ..
         }]
-    ));
+    );
 }
 
 /// `CMP-203`.

@@ -1,5 +1,7 @@
 //! SES-9: replay nodes and archives transfer only entries above the higher floor, once each.
 
+use std::assert_matches;
+
 use osier_core::{Coverage, testing::with_bad_signature};
 
 use super::*;
@@ -116,8 +118,9 @@ fn an_entry_whose_successor_was_pruned_is_not_a_fault() {
     replay.prune(topic(), floor);
     assert_eq!(replay.hashes(topic()).len(), 2, "the voucher is gone");
     let pair = run(&replay, &archive);
-    assert!(
-        matches!(pair.provider_ends[..], [ProviderEnd::Served { .. }]),
+    assert_matches!(
+        pair.provider_ends[..],
+        [ProviderEnd::Served { .. }],
         "{:?}",
         pair.provider_ends
     );

@@ -1,5 +1,7 @@
 //! `SES-33`: the request for runs.
 
+use std::assert_matches;
+
 use osier_core::{Instant, RunId, RunQuery, RunRow, VersionVector, limit::RUNS_MAX};
 
 use super::{checkpoints::with_passed_on, *};
@@ -69,9 +71,9 @@ fn a_whole_vector_takes_one_round_trip() {
         changed_since: Some(0),
     };
     let [client, provider] = exchange(query, &held);
-    assert!(matches!(provider[..], [SessionOutput::Checkpoints(_)]));
-    assert!(matches!(client[0], SessionOutput::Checkpoints(_)));
-    assert!(matches!(&client[1], SessionOutput::ClientEnded(ClientEnd::Runs(got)) if *got == held));
+    assert_matches!(provider[..], [SessionOutput::Checkpoints(_)]);
+    assert_matches!(client[0], SessionOutput::Checkpoints(_));
+    assert_matches!(&client[1], SessionOutput::ClientEnded(ClientEnd::Runs(got)) if *got == held);
 }
 
 #[test]
@@ -83,7 +85,7 @@ fn a_query_with_too_many_runs_is_a_fault() {
     let [client, provider] = exchange(query, &[]);
     let fault = ProviderEnd::Fault(Fault::PeerMisbehaved(Violation::TooManyRuns));
     assert!(client.is_empty());
-    assert!(matches!(&provider[1], SessionOutput::ProviderEnded(end) if *end == fault));
+    assert_matches!(&provider[1], SessionOutput::ProviderEnded(end) if *end == fault);
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! `TML-13`: what a subscriber accepts as the continuation of a log.
 
+use std::assert_matches;
+
 use osier_core::{Entry, Instant, Point, RunId, SetSum, Signed, StoreId, Verified, testing::Chain};
 use osier_view::Summary;
 
@@ -76,7 +78,7 @@ fn end(tamper: impl FnOnce(&mut Sent)) -> ClientEnd {
 
 #[test]
 fn entries_that_add_up_are_reported() {
-    assert!(matches!(result(|_| {}), SessionOutput::Appended(got) if got.entries.len() == 2));
+    assert_matches!(result(|_| {}), SessionOutput::Appended(got) if got.entries.len() == 2);
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! SES-201: both wire versions interoperate.
 
+use std::assert_matches;
+
 use osier_core::{Away, Completeness, Timestamp};
 
 use super::*;
@@ -89,13 +91,13 @@ fn both_sides_send_their_peers() {
     pair.run();
     let both = [Direction::ToClient, Direction::ToProvider];
     assert_eq!(pair.peers_told, both.map(|side| (side, peers.clone())));
-    assert!(matches!(pair.client_ends[..], [ClientEnd::Drained(_)]));
+    assert_matches!(pair.client_ends[..], [ClientEnd::Drained(_)]);
 
     let mut crowd = Pair::new(PairConfig {
         peers: (0..=32).map(peer).collect(),
         ..config()
     });
     crowd.run();
-    assert!(matches!(&crowd.client_ends[..], [ClientEnd::Fault(fault)] if fault.blames_peer()));
+    assert_matches!(&crowd.client_ends[..], [ClientEnd::Fault(fault)] if fault.blames_peer());
     assert_eq!(crowd.peers_told, []);
 }

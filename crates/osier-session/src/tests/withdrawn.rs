@@ -1,6 +1,8 @@
 //! A revocation that takes entries out of the log in the middle of a session (`ENT-40`). The two
 //! sides compare what they held when it began.
 
+use std::assert_matches;
+
 use osier_core::testing::with_bad_signature;
 
 use super::*;
@@ -60,7 +62,7 @@ fn a_voucher_that_the_provider_held_still_vouches() {
     let at = |message: &Message| matches!(message, Message::HelloAck(_));
     let pair = run_losing((&client, &provider), &provider, voucher, at);
     let ends = pair.provider_ends.as_slice();
-    assert!(matches!(ends, [ProviderEnd::Served { .. }]), "{ends:?}");
+    assert_matches!(ends, [ProviderEnd::Served { .. }]);
 }
 
 /// `CMP-8`: a new grant lets the missing entries in again, but the one repair fetches only the last.
@@ -72,5 +74,5 @@ fn a_provider_is_not_blamed_for_holes_that_a_revocation_has_opened() {
     client.withdraw(&all[0]);
     client.withdraw(&all[1]);
     let end = pair.run().client_end();
-    assert!(matches!(end, ClientEnd::LogChanged), "{end:?}");
+    assert_matches!(end, ClientEnd::LogChanged);
 }

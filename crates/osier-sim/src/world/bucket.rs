@@ -100,11 +100,7 @@ impl World {
 
     /// Returns whether any entry leaves the bucket.
     fn set_aside_uploaded(&self, index: NodeIndex, view: &dyn View) -> bool {
-        let stored = self
-            .buckets
-            .get(&index)
-            .map(Bucket::entries)
-            .unwrap_or_default();
+        let stored = self.buckets.get(&index).map_or_default(Bucket::entries);
         let leaving = stored
             .iter()
             .filter(|entry| !view.holds(&entry.hash()).expect("memory can be read"));
@@ -121,11 +117,7 @@ impl World {
     }
 
     pub(crate) fn has_offloaded_copy(&self, index: NodeIndex, hash: EntryHash) -> bool {
-        let stored = self
-            .buckets
-            .get(&index)
-            .map(Bucket::entries)
-            .unwrap_or_default();
+        let stored = self.buckets.get(&index).map_or_default(Bucket::entries);
         self.offloads(index) && stored.iter().any(|entry| entry.hash() == hash)
     }
 
@@ -178,8 +170,7 @@ impl World {
             let rows = self
                 .buckets
                 .get(&index)
-                .map(|bucket| bucket.roster.clone())
-                .unwrap_or_default();
+                .map_or_default(|bucket| bucket.roster.clone());
             if let Some(log) = osier_persist::replay_roster(&rows).expect("a store wrote it") {
                 let step = RosterStep {
                     rows,

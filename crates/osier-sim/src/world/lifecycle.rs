@@ -136,7 +136,7 @@ impl World {
         self.before_stop(index);
         let up = self.nodes[index].up.take();
         // Half of the crashes interrupt a write.
-        let mut torn = up.map(|mut up| up.disk.finish()).unwrap_or_default();
+        let mut torn = up.map_or_default(|mut up| up.disk.finish());
         if self.rng.disk.chance(50) {
             torn.clear();
         }

@@ -260,8 +260,7 @@ impl World {
     fn neighbors(&mut self, topic: TopicId, index: NodeIndex) -> BTreeSet<NodeIndex> {
         self.overlay
             .member(topic, index)
-            .map(|member| member.neighbors.clone())
-            .unwrap_or_default()
+            .map_or_default(|member| member.neighbors.clone())
     }
 
     fn pick_except(

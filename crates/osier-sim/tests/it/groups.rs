@@ -23,9 +23,7 @@ fn private_messages_stay_private() {
 fn each_flaw_leaks_a_message() {
     for flaw in [Flaw::LastWriterWins, Flaw::NothingIsHeldBack] {
         let found = (1..=200).find_map(|seed| run(seed, Some(flaw), TraceMode::Off).violation);
-        let found = found
-            .map(|violation| violation.to_string())
-            .unwrap_or_default();
+        let found = found.map_or_default(|violation| violation.to_string());
         assert!(
             found.contains("reads the private message"),
             "{flaw:?}: {found}"

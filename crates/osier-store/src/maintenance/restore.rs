@@ -174,6 +174,8 @@ fn preserve(path: &Path) -> Result<PathBuf> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -184,7 +186,7 @@ mod tests {
         fs::write(&part, "restored").unwrap();
         fs::write(&to, "made meanwhile").unwrap();
         let refused = install(&part, &to, false).unwrap_err();
-        assert!(matches!(refused, Cause::Fault(StoreFault::Misuse(_))));
+        assert_matches!(refused, Cause::Fault(StoreFault::Misuse(_)));
         assert_eq!(fs::read_to_string(&to).unwrap(), "made meanwhile");
     }
 }

@@ -1,6 +1,9 @@
 //! Metadata, backups, projections and the integrity check.
 
-use std::sync::{Arc, Mutex};
+use std::{
+    assert_matches,
+    sync::{Arc, Mutex},
+};
 
 use osier_core::{
     Entry, Role, StoreId, TopicId, Verified, WireEntry,
@@ -87,7 +90,7 @@ fn tokens_trust_and_topics_are_kept_and_forgotten() {
         ..record
     };
     let error = store.set_topic(topic(), &large).unwrap_err();
-    assert!(matches!(error.fault(), StoreFault::Misuse(_)), "{error}");
+    assert_matches!(error.fault(), StoreFault::Misuse(_), "{error}");
 
     let before = store.snapshot(topic()).unwrap();
     assert!(store.remove_topic(topic()).unwrap());
@@ -147,7 +150,7 @@ fn a_backup_holds_the_same_and_replaces_nothing() {
     let path = folder.path().join("copy");
     assert!(store.backup(&path).unwrap().rows > 900);
     let error = store.backup(&path).unwrap_err();
-    assert!(matches!(error.fault(), StoreFault::Misuse(_)), "{error}");
+    assert_matches!(error.fault(), StoreFault::Misuse(_), "{error}");
     let copy = Store::open(&path, StoreId::from_bytes([9; 16])).unwrap();
     assert_eq!(copy.id(), ID, "a copy is the same store: do not run both");
     assert_eq!(

@@ -1,8 +1,11 @@
 //! Failures are reported and rolled back, and the store continues if it can.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, AtomicUsize, Ordering},
+use std::{
+    assert_matches,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicUsize, Ordering},
+    },
 };
 
 use osier_core::{Entry, StoreId, Verified, WireEntry, testing::topic};
@@ -36,10 +39,7 @@ fn a_nearly_full_disk_refuses_commits_but_allows_reads() {
     open(0).unwrap().commit(&batch(1, 3)).unwrap();
     let store = open(u64::MAX).unwrap();
     let refused = store.commit(&batch(2, 3)).unwrap_err();
-    assert!(
-        matches!(refused.fault(), StoreFault::NoRoom { .. }),
-        "{refused}"
-    );
+    assert_matches!(refused.fault(), StoreFault::NoRoom { .. }, "{refused}");
     assert!(refused.is_disk_full());
     assert_eq!(store.failure(), None, "it goes on when there is room");
     assert_eq!(count(&store), 3);
@@ -85,7 +85,7 @@ fn a_deleted_store_refuses_writes_but_allows_reads() {
         std::fs::remove_file(file).unwrap();
     }
     for refused in [commit(3).err(), store.remove_topic(topic()).err()] {
-        assert!(matches!(refused.unwrap().fault(), StoreFault::Deleted));
+        assert_matches!(refused.unwrap().fault(), StoreFault::Deleted);
     }
     assert_eq!(count(&store), 3);
     assert_eq!(store.look_for_failure(), None, "it goes on serving");
@@ -110,8 +110,9 @@ fn a_failed_store_reports_the_original_failure() {
     assert_eq!(kind, Some(std::io::ErrorKind::StorageFull));
     disk.heal();
     let later = store.commit(&batch(2, 3)).unwrap_err();
-    assert!(
-        matches!(later.fault(), StoreFault::Closed(why) if *why == first.fault().to_string()),
+    assert_matches!(
+        later.fault(),
+        StoreFault::Closed(why) if *why == first.fault().to_string(),
         "{first}, then {later}"
     );
     assert!(store.failure().unwrap().contains("free some space"));
@@ -169,7 +170,7 @@ fn a_panic_undoes_its_own_transaction_and_no_more() {
     store.commit(&batch(1, 3)).unwrap();
     faulty.panics.store(true, Ordering::Relaxed);
     let failed = store.commit(&batch(2, 3)).unwrap_err();
-    assert!(matches!(failed.fault(), StoreFault::Panicked), "{failed}");
+    assert_matches!(failed.fault(), StoreFault::Panicked, "{failed}");
     assert_eq!(faulty.undone.load(Ordering::Relaxed), 1);
     assert_eq!(count(&store), 3);
     store.commit(&batch(2, 3)).unwrap();

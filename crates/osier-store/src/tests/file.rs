@@ -1,6 +1,6 @@
 //! Creating, opening and refusing files (`STO-7`).
 
-use std::{fs, path::Path};
+use std::{assert_matches, fs, path::Path};
 
 use osier_core::{StoreId, testing::topic};
 use osier_view::View;
@@ -83,7 +83,7 @@ fn a_foreign_file_is_refused_untouched() {
         assert!(error.is_refused_file(), "{} bytes: {error}", content.len());
     }
     let error = Store::open(folder.path(), ID).unwrap_err();
-    assert!(matches!(error.fault(), StoreFault::NotAStore(what) if what == "a directory"));
+    assert_matches!(error.fault(), StoreFault::NotAStore(what) if what == "a directory");
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn another_programs_database_is_refused_untouched() {
         txn.open_table(table).unwrap().insert(1, 1).unwrap();
         txn.commit().unwrap();
         drop(db);
-        assert!(matches!(refused(&path).fault(), StoreFault::NotAStore(_)));
+        assert_matches!(refused(&path).fault(), StoreFault::NotAStore(_));
         fs::remove_file(&path).unwrap();
     }
 }
@@ -119,14 +119,15 @@ fn a_newer_format_is_refused_untouched() {
     drop(filled(&path));
     set_meta(&path, FORMAT, &(format::VERSION + 1).to_be_bytes());
     let error = refused(&path);
-    assert!(
-        matches!(error.fault(), StoreFault::Newer { found: 7, known: 6 }),
+    assert_matches!(
+        error.fault(),
+        StoreFault::Newer { found: 7, known: 6 },
         "{error}"
     );
     set_meta(&path, FORMAT, &0_u32.to_be_bytes());
-    assert!(matches!(refused(&path).fault(), StoreFault::Damaged(_)));
+    assert_matches!(refused(&path).fault(), StoreFault::Damaged(_));
     set_meta(&path, "magic", b"another store");
-    assert!(matches!(refused(&path).fault(), StoreFault::NotAStore(_)));
+    assert_matches!(refused(&path).fault(), StoreFault::NotAStore(_));
 }
 
 /// Cut at any length it is refused, or whole.

@@ -1,6 +1,9 @@
 //! Granted topics: the stored set does not depend on arrival order (`ENT-40`).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    assert_matches,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use bytes::Bytes;
 use osier_core::{
@@ -386,7 +389,7 @@ fn missing_text_follows_grants_and_revocations() {
     assert_eq!(done.missing_text.unwrap().items, 4);
 
     let done = commit(&store, &entries[..1]);
-    assert!(matches!(done.entries[..], [(_, InsertOutcome::New(_))]));
+    assert_matches!(done.entries[..], [(_, InsertOutcome::New(_))]);
     assert_eq!(done.missing_text.unwrap().items, 3);
     let done = commit(&store, &[owner.revoke(1, Some(&entries[1]))]);
     assert_eq!(done.missing_text.unwrap().items, 1);

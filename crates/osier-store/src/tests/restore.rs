@@ -1,6 +1,6 @@
 //! Restoring and compacting (`STO-210`, `STO-211`).
 
-use std::fs;
+use std::{assert_matches, fs};
 
 use osier_core::{StoreId, testing::topic};
 use osier_view::View;
@@ -36,10 +36,7 @@ fn restore_replaces_a_store_and_keeps_the_old_file() {
     drop(fill(&live, 30));
 
     let refused = restore(&copy, &live, false).unwrap_err();
-    assert!(
-        matches!(refused.fault(), StoreFault::Misuse(_)),
-        "{refused}"
-    );
+    assert_matches!(refused.fault(), StoreFault::Misuse(_), "{refused}");
     assert_eq!(count(&live), 30);
 
     let restored = restore(&copy, &live, true).unwrap();
@@ -79,10 +76,7 @@ fn an_invalid_or_locked_store_replaces_nothing() {
     assert!(junk.is_refused_file(), "{junk}");
     assert!(junk.to_string().contains("junk"), "{junk}");
     let absent = restore(&path("absent"), &path("live"), true).unwrap_err();
-    assert!(
-        matches!(absent.fault(), StoreFault::NoAccess(_)),
-        "{absent}"
-    );
+    assert_matches!(absent.fault(), StoreFault::NoAccess(_), "{absent}");
 
     let used = fill(&path("used"), 7);
     let source = restore(&path("used"), &path("live"), true).unwrap_err();

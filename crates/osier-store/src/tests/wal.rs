@@ -1,7 +1,7 @@
 //! The write-ahead log (`STO-23`): crash images, failing disks, and the files that a kill leaves.
 
 use std::{
-    fs,
+    assert_matches, fs,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -133,7 +133,7 @@ fn a_record_that_is_not_synced_is_never_visible() {
         disk.heal();
         assert_eq!(logs(&store), before);
         let later = store.commit(&batches[3]).unwrap_err();
-        assert!(matches!(later.fault(), StoreFault::Closed(_)));
+        assert_matches!(later.fault(), StoreFault::Closed(_));
         assert!(logs(&open(&disk.crash(1)))[0].starts_with(&before[0]));
     }
 }

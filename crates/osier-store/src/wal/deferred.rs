@@ -158,10 +158,7 @@ impl Store {
         let reported = chain.totals();
         writer.chain = Some(chain);
         let mut backlog = self.inner.backlog.lock();
-        let mut batch = backlog
-            .take()
-            .map(|earlier| earlier.batch)
-            .unwrap_or_default();
+        let mut batch = backlog.take().map_or_default(|earlier| earlier.batch);
         batch.extend(entries.iter().cloned());
         *backlog = Some(Backlog {
             batch,

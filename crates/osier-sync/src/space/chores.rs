@@ -329,6 +329,8 @@ fn may_amend(base: &SpaceBase, handovers: &Handovers, log: &Log, sx: &SpaceConte
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::fixture::{at, founded};
 
@@ -343,7 +345,7 @@ mod tests {
         let due = chores.deadlines().max().unwrap();
         let mut next = |now| chores.next(&log, (now, Timestamp::default()));
         assert!(next(at(1)).is_none());
-        assert!(matches!(next(due), Some(Chore::Review)));
-        assert!(matches!(next(due), Some(Chore::Review)));
+        assert_matches!(next(due), Some(Chore::Review));
+        assert_matches!(next(due), Some(Chore::Review));
     }
 }

@@ -626,7 +626,7 @@ fn submit(base: &mut SpaceBase, to: Submitter, submission: Submission, cx: &mut 
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
+    use std::{assert_matches, collections::BTreeMap};
 
     use super::*;
     use crate::{Output, fixture::Fixture};
@@ -653,8 +653,9 @@ mod tests {
                 .unwrap()
                 .is_in_doubt
         );
-        assert!(
-            matches!(&fixture.take_outputs()[..], [Output::Reply { result: Err(error), .. }] if error.to_string().contains("no route"))
+        assert_matches!(
+            &fixture.take_outputs()[..],
+            [Output::Reply { result: Err(error), .. }] if error.to_string().contains("no route")
         );
     }
 }

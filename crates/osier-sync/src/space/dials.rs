@@ -126,9 +126,7 @@ impl Dials {
         let now = sx.cx.now;
         if what.needs_witnesses() {
             let control = sx.topics.get(&sx.cx.topic);
-            let reached = control
-                .map(|control| control.reached_peers())
-                .unwrap_or_default();
+            let reached = control.map_or_default(|control| control.reached_peers());
             for peer in reached.into_iter().take(limit::ROSTER_WITNESSES_MAX) {
                 self.visit(peer, now);
             }

@@ -201,6 +201,8 @@ pub fn further_devices(log: &Log, from: usize) -> Vec<(NodeId, MemberId)> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -213,10 +215,7 @@ mod tests {
             ));
         }
         inbox.drop_messages_of(SessionKey(1));
-        assert!(matches!(
-            inbox.pop_front(),
-            Some(Item::Message(SessionKey(2), _))
-        ));
+        assert_matches!(inbox.pop_front(), Some(Item::Message(SessionKey(2), _)));
         assert!(inbox.is_empty());
     }
 }

@@ -92,9 +92,7 @@ fn decide_request(
         Preparation::None | Preparation::Branch(_) => Vec::new(),
     };
     let cut_of = |topic, device| {
-        revision_among(&cuts, (topic, device))
-            .map(|revision| revision.cut.clone())
-            .unwrap_or_default()
+        revision_among(&cuts, (topic, device)).map_or_default(|revision| revision.cut.clone())
     };
     let sequenced = sequencer.sequence(request, &cut_of);
     if matches!(sequenced, Ok(Sequenced::Known(_))) {

@@ -142,7 +142,7 @@ impl Composer {
         let bounds = self.judge(state, &mut composition);
         match self.wanted.scope.clone() {
             Scope::Messages | Scope::MessagesWithValues | Scope::Replies(_) => {
-                let clock_lag = state.map(|state| state.clock_lag).unwrap_or_default();
+                let clock_lag = state.map_or_default(|state| state.clock_lag);
                 let horizon = horizon(wall, clock_lag);
                 composition.live = read_live(view, self.set(), news)?;
                 self.hold_back_early(view, &mut composition.live)?;
@@ -630,7 +630,7 @@ impl Composer {
 /// Only a proven window that reaches the end has shown all that its logs have brought (`VAL-12`).
 fn read_mark(view: &dyn View, state: Option<&TimelineState>, shown: &Composition) -> ReadMark {
     let newest = shown.messages.iter().rfind(|message| !message.is_future);
-    let time = newest.map(|newest| newest.mark.time()).unwrap_or_default();
+    let time = newest.map_or_default(|newest| newest.mark.time());
     let Some(state) = state.filter(|_| shown.unproven.is_none() && !shown.has_newer) else {
         return ReadMark::by_date(time);
     };

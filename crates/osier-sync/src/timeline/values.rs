@@ -89,7 +89,7 @@ impl StoredValues {
         sources: &Sources<'_>,
     ) -> Result<Values, ViewError> {
         let composed = self.compose(&[lookup], sources)?.pop();
-        Ok(composed.map(|composed| composed.values).unwrap_or_default())
+        Ok(composed.map_or_default(|composed| composed.values))
     }
 
     /// Gives each message its values, and the numbers of its reactions and replies.

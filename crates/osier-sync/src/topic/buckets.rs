@@ -582,6 +582,8 @@ pub(super) fn on_bucket_runs(
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use osier_core::Writing;
 
     use super::*;
@@ -604,9 +606,6 @@ mod tests {
             &mut fixture.cx(),
         );
         buckets.read_next(&base, history, &mut fixture.cx());
-        assert!(matches!(
-            fixture.take_outputs()[..],
-            [Output::ReadBucket(_)]
-        ));
+        assert_matches!(fixture.take_outputs()[..], [Output::ReadBucket(_)]);
     }
 }

@@ -158,8 +158,7 @@ impl Offers {
             disputes: base
                 .authority
                 .roster()
-                .map(RosterAuthority::disputes)
-                .unwrap_or_default(),
+                .map_or_default(RosterAuthority::disputes),
         }
     }
 
@@ -208,8 +207,7 @@ impl Offers {
             addresses: base
                 .authority
                 .roster()
-                .map(RosterAuthority::sequencer_addresses)
-                .unwrap_or_default(),
+                .map_or_default(RosterAuthority::sequencer_addresses),
             ..Introduction::default()
         };
         let key = base.open(occasion.collector, request, introduction, cx);

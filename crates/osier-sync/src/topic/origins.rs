@@ -135,6 +135,8 @@ pub(super) fn on_failed(
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use osier_core::{Role, Writing};
     use osier_policy::Rank;
 
@@ -161,12 +163,12 @@ mod tests {
             &mut fixture.cx(),
         );
         assert!(!base.authority.trusts(node(9)));
-        assert!(matches!(
+        assert_matches!(
             fixture.take_outputs()[..],
             [Output::Reply {
                 command: CommandId(7),
                 result: Err(_)
             }]
-        ));
+        );
     }
 }

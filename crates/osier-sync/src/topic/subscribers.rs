@@ -373,6 +373,8 @@ fn sign(end: &LogEnd, cx: &Context<'_>) -> Arc<Advance> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use osier_core::Writing;
 
     use super::*;
@@ -404,7 +406,7 @@ mod tests {
             Some(SessionKey(2)),
             &mut fixture.cx(),
         );
-        assert!(matches!(
+        assert_matches!(
             fixture.take_outputs()[..],
             [
                 Output::Ephemeral { .. },
@@ -413,6 +415,6 @@ mod tests {
                     ..
                 }
             ]
-        ));
+        );
     }
 }

@@ -485,6 +485,8 @@ fn is_proven(state: &TimelineState) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use osier_core::Writing;
 
     use super::*;
@@ -529,8 +531,9 @@ mod tests {
             None,
             &mut fixture.cx(),
         );
-        assert!(
-            matches!(fixture.take_outputs()[..], [Output::CancelSession { key, .. }] if key == open.key)
+        assert_matches!(
+            fixture.take_outputs()[..],
+            [Output::CancelSession { key, .. }] if key == open.key
         );
         assert_eq!(base.screens(), Screens::None);
     }

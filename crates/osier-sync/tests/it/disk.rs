@@ -1,5 +1,7 @@
 //! A local disk that is slow, failing, or busy when a topic closes.
 
+use std::assert_matches;
+
 use osier_core::{Role, testing::Chain};
 use osier_session::{ClientEnd, Fault, Mode, ViewError};
 use osier_status::{CommandError, DegradedReason, SyncEvent};
@@ -44,10 +46,7 @@ fn a_stalled_disk_is_reported_once() {
     assert_eq!(degraded(&mut harness), []);
     harness.advance(60_000);
     let told = degraded(&mut harness);
-    assert!(
-        matches!(told[..], [DegradedReason::LocalDisk { .. }]),
-        "{told:?}"
-    );
+    assert_matches!(told[..], [DegradedReason::LocalDisk { .. }], "{told:?}");
 }
 
 #[test]
@@ -60,10 +59,7 @@ fn a_disk_that_fails_is_not_the_providers_fault() {
     let event = SessionEvent::ClientEnded(ClientEnd::Fault(Fault::Local(error)));
     harness.input(Input::Session { key, event });
     let told = degraded(&mut harness);
-    assert!(
-        matches!(told[..], [DegradedReason::LocalDisk { .. }]),
-        "{told:?}"
-    );
+    assert_matches!(told[..], [DegradedReason::LocalDisk { .. }], "{told:?}");
 }
 
 /// A stored write is always acknowledged.

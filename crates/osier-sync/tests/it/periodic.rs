@@ -1,5 +1,7 @@
 //! Periodic comparisons (`GOS-210`).
 
+use std::assert_matches;
+
 use osier_core::{Entry, NodeId, Role, Verified, testing::Chain};
 use osier_session::{Mode, testing::PairConfig};
 use osier_status::TopicPhase;
@@ -65,7 +67,7 @@ fn matching_watermarks_postpone_a_comparison_for_an_hour_at_most() {
         let asked = run_for(&mut harness, &[], 60);
         audits.extend(asked.iter().map(|_| minute));
     }
-    assert!(matches!(audits[..], [60..70, 120..140]), "{audits:?}");
+    assert_matches!(audits[..], [60..70, 120..140], "{audits:?}");
 }
 
 /// A slow periodic comparison does not block a resync with another provider.

@@ -1,5 +1,7 @@
 //! An archive that has everything, beside nodes that keep less (`POL-5`).
 
+use std::assert_matches;
+
 use osier_core::{NodeId, Role, testing::Chain};
 use osier_session::{
     Mode,
@@ -133,8 +135,9 @@ fn entries_from_a_replay_node_restore_completeness() {
 fn the_only_archive_is_complete_by_itself_at_once() {
     let mut harness = Harness::open(1, 1, Role::Archive);
     let events = harness.take_events();
-    assert!(
-        matches!(events[0], SyncEvent::State(_)),
+    assert_matches!(
+        events[0],
+        SyncEvent::State(_),
         "the present state comes first"
     );
     let synced = events.iter().find_map(|event| match event {

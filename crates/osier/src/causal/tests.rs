@@ -1,6 +1,6 @@
 //! Each entry is delivered once, after its dependencies, in any arrival order.
 
-use std::collections::BTreeSet;
+use std::{assert_matches, collections::BTreeSet};
 
 use osier_core::{
     EntryHash,
@@ -121,10 +121,7 @@ fn pruning_during_a_listing_is_reported() {
     let (_, waits) = next_page(&source, mark, 1);
     source.prune(topic(), entries[4].order_key());
     let view = source.snapshot(topic());
-    assert!(matches!(
-        super::page(&view, waits, 1),
-        Err(Error::Causal(_))
-    ));
+    assert_matches!(super::page(&view, waits, 1), Err(Error::Causal(_)));
 }
 
 #[test]
@@ -133,7 +130,7 @@ fn a_mark_beyond_the_log_is_refused() {
     let (_, mark) = read_on(&MemorySource::with(1, &entries), CausalMark::START, 9);
     let shorter = MemorySource::with(1, &entries[..5]).snapshot(topic());
     let refused = page(&shorter, mark, 1);
-    assert!(matches!(refused, Err(Error::PositionBeyond { .. })));
+    assert_matches!(refused, Err(Error::PositionBeyond { .. }));
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Retractions among nodes on loopback.
 
-use std::{fs, net::Ipv4Addr, time::Duration};
+use std::{assert_matches, fs, net::Ipv4Addr, time::Duration};
 
 use osier_core::DropReason;
 use tempfile::TempDir;
@@ -156,6 +156,6 @@ async fn only_a_known_message_can_be_retracted() {
     let sent = topic.publish("text").await.unwrap();
     let record = topic.retract(sent).await.unwrap();
     let refused = topic.retract(record).await.unwrap_err();
-    assert!(matches!(refused, Error::NotAMessage { .. }), "{refused}");
+    assert_matches!(refused, Error::NotAMessage { .. });
     node.shutdown().await;
 }

@@ -1,6 +1,6 @@
 //! Concurrent list changes, briefly closed topics, and states that only a crash or an upgrade leaves.
 
-use std::time::Duration;
+use std::{assert_matches, time::Duration};
 
 use futures_util::future::join_all;
 use osier_core::{Role, testing::secret};
@@ -67,7 +67,7 @@ async fn a_listed_topic_is_left_once_its_space_was() {
     space.add(&topic).await.unwrap();
     let mut watch = space.watch().await.unwrap();
     let refused = osier.leave(topic.id()).await.unwrap_err();
-    assert!(matches!(refused, Error::Listed { .. }), "{refused}");
+    assert_matches!(refused, Error::Listed { .. });
 
     osier.leave(space.id()).await.unwrap();
     osier.leave(topic.id()).await.unwrap();

@@ -1,5 +1,7 @@
 //! A write with a key happens once (`STO-229`).
 
+use std::assert_matches;
+
 use futures_util::FutureExt;
 use osier::{Bytes, Error, Osier};
 
@@ -29,7 +31,7 @@ async fn a_key_writes_once_through_cancellation_and_a_restart_until_it_is_old() 
     let topic = node.topic(topic.id()).unwrap();
     assert_eq!(topic.publish_once("a", text()).await.unwrap(), hashes);
     let other = topic.publish_once("a", vec![Bytes::from("onetwo")]).await;
-    assert!(matches!(other, Err(Error::KeyReused)), "{other:?}");
+    assert_matches!(other, Err(Error::KeyReused));
     assert_eq!(topic.info().await.unwrap().entries, 2);
 
     topic

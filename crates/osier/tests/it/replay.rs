@@ -1,6 +1,6 @@
 //! A stream says when it has delivered everything, and when it has skipped something (`CMP-227`).
 
-use std::{path::Path, time::Duration};
+use std::{assert_matches, path::Path, time::Duration};
 
 use osier::{
     Cursor, EntryHash, Event, JoinOptions, Kind, Order, Osier, Position, Removal, Role,
@@ -95,7 +95,7 @@ async fn a_replay_does_not_undo_a_change_of_role() {
         member.join_with(&ticket, JoinOptions::new().light()).await
     };
     let (replayed, light) = tokio::join!(replay, make_light);
-    assert!(matches!(replayed, Ok(Err(osier::Error::PartialHistory))));
+    assert_matches!(replayed, Ok(Err(osier::Error::PartialHistory)));
     assert!(light.unwrap().is_light().unwrap());
     member.shutdown().await;
 }

@@ -1,6 +1,6 @@
 //! Values and unread counts on a light node.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{assert_matches, collections::BTreeMap, time::Duration};
 
 use osier::{
     Error, JoinOptions, Osier, Selection, UnreadWatch, ValueUpdate, ValueView, Window, Writing,
@@ -107,7 +107,7 @@ async fn a_mark_is_a_subject_without_an_archive_and_a_hash_is_not() {
         .unwrap();
     assert!(shown.values.list[0].is_pending && !shown.is_proven());
     let refusal = light.set(old, "reaction", "yes").await.unwrap_err();
-    assert!(matches!(refusal, Error::EntryOutOfReach(_)), "{refusal}");
+    assert_matches!(refusal, Error::EntryOutOfReach(_));
     member.shutdown().await;
 }
 

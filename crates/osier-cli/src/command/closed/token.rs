@@ -23,8 +23,7 @@ pub(super) fn issue(
     let id = token
         .id
         .as_ref()
-        .map(|id| format!(" {}", id.short()))
-        .unwrap_or_default();
+        .map_or_default(|id| format!(" {}", id.short()));
     context.out.note(format!(
         "made token{id}, for `osier space new NAME --closed --server TOKEN`:"
     ));

@@ -89,7 +89,7 @@ pub(super) fn reachability(config: &Config) -> CheckResult {
     let is_usable = |interface: &Interface| {
         interface.is_up() && !interface.is_loopback() && !interface.ip_addrs().is_empty()
     };
-    if !netdev::get_interfaces().iter().any(is_usable) {
+    if !netdev::interfaces().any(|interface| is_usable(&interface)) {
         let hint = "connect this machine to a network; a running node needs no restart";
         return check.report(CheckStatus::Warn, "no network: this machine only", hint);
     }

@@ -1,6 +1,9 @@
 //! The API as a client meets it: a real listener on loopback, a real node behind it.
 
-use std::io::{BufRead, BufReader};
+use std::{
+    assert_matches,
+    io::{BufRead, BufReader},
+};
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -320,7 +323,7 @@ async fn an_address_that_others_can_reach_is_refused() {
         .unwrap();
     let settings = Settings::new("0.0.0.0:0".parse().unwrap(), TOKEN.to_owned());
     let refused = ApiServer::start(osier, settings).await;
-    assert!(matches!(refused, Err(ApiServerError::NotLoopback(_))));
+    assert_matches!(refused, Err(ApiServerError::NotLoopback(_)));
 }
 
 /// Takes as long as requests are given to finish.

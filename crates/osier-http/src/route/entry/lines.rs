@@ -140,7 +140,7 @@ impl Lines {
 
 /// The line without its end; none if nothing is left.
 fn trim(mut line: Bytes) -> Option<Bytes> {
-    for end in [b'\n', b'\r'] {
+    for end in *b"\n\r" {
         if line.last() == Some(&end) {
             line.truncate(line.len() - 1);
         }

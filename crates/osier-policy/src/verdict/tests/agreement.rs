@@ -1,5 +1,7 @@
 //! The rows of the matrix where providers must agree, or do not.
 
+use std::assert_matches;
+
 use osier_core::Role;
 
 use super::{COMPLETE, failure, quorum, refused, said, storage_first, waiting};
@@ -28,7 +30,7 @@ fn two_providers_disagree() {
     else {
         panic!("an archive has drained");
     };
-    assert!(matches!(by, Voucher::Provider { node: n, .. } if n == node(2)));
+    assert_matches!(by, Voucher::Provider { node: n, .. } if n == node(2));
     let diverged = Convergence::Diverged {
         camps: both.clone(),
     };
@@ -64,10 +66,7 @@ fn majority_disagrees_with_the_best_rank() {
     let fourth = provider(4, Role::Archive, refused(None));
     facts.providers.insert(node(4), fourth);
     let even = verdict(Rule::StrictMajority, &facts);
-    assert!(
-        matches!(even, Verdict::Diverged { .. }),
-        "half is no majority"
-    );
+    assert_matches!(even, Verdict::Diverged { .. }, "half is no majority");
 }
 
 /// `POL-209`: all drained providers of the role count, and the better of two groups wins.

@@ -1,5 +1,7 @@
 //! Completeness in common situations (`POL-5`).
 
+use std::assert_matches;
+
 use osier_core::Role;
 
 use super::{COMPLETE, failure, said, storage_first, waiting};
@@ -171,13 +173,13 @@ fn an_archive_that_is_behind_asks_writers_before_it_vouches() {
 #[test]
 fn stricter_rules_ask_others() {
     let rule = Rule::StrictMajority;
-    assert!(matches!(
+    assert_matches!(
         verdict(rule, &archive([])),
         Verdict::Synced {
             by: Voucher::Own,
             ..
         }
-    ));
+    );
     assert!(failure(&verdict(rule, &archive([(1, away(Account::Settled))]))).is_some());
 }
 

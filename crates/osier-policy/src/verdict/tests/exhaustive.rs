@@ -1,6 +1,6 @@
 //! Every combination of provider states, against the oracle.
 
-use std::num::NonZeroU32;
+use std::{assert_matches, num::NonZeroU32};
 
 use osier_core::{Coverage, OrderKey, Role};
 
@@ -181,7 +181,7 @@ fn assert_truthful(rule: Rule, verdict: &Verdict<Drain>, facts: &TestFacts) {
         return;
     };
     if *coverage == Coverage::Complete && worst == Account::Ahead {
-        assert!(matches!(rule, Rule::StrictMajority | Rule::Quorum { .. }));
+        assert_matches!(rule, Rule::StrictMajority | Rule::Quorum { .. });
     }
     let voucher = &facts.providers[node];
     assert!(voucher.connected);

@@ -1,4 +1,5 @@
 use std::{
+    assert_matches,
     sync::atomic::{AtomicUsize, Ordering},
     task::{Context, Wake, Waker},
     thread::{self, ThreadId},
@@ -116,15 +117,12 @@ async fn an_event_verified_during_shutdown_is_stored() {
         () = Box::pin(appender.run()) => panic!("the appender ended"),
         answer = timeout(PATIENCE, answered) => answer.expect("an answer to the event"),
     };
-    assert!(
-        matches!(
-            answer,
-            ConnectionEvent::Published {
-                outcome: Published::Stored,
-                ..
-            }
-        ),
-        "{answer:?}"
+    assert_matches!(
+        answer,
+        ConnectionEvent::Published {
+            outcome: Published::Stored,
+            ..
+        }
     );
     fixture.stop().await;
 }

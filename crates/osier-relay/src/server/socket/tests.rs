@@ -1,4 +1,4 @@
-use std::{future::poll_fn, sync::Arc};
+use std::{assert_matches, future::poll_fn, sync::Arc};
 
 use hyper::{HeaderMap, header::SEC_WEBSOCKET_EXTENSIONS};
 use strum::VariantNames;
@@ -165,7 +165,7 @@ fn inflation_stops_at_the_limit() {
     let size = MAX + 1;
     let max_size = MAX;
     let expected = CapacityError::MessageTooLong { size, max_size };
-    assert!(matches!(error, Error::Capacity(found) if found == expected));
+    assert_matches!(error, Error::Capacity(found) if found == expected);
 }
 
 #[test]

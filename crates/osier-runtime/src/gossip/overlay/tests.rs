@@ -1,5 +1,7 @@
 //! The overlay without sockets.
 
+use std::assert_matches;
+
 use iroh_gossip::proto::Message;
 
 use super::{
@@ -19,14 +21,14 @@ fn overlay(now: Instant) -> Overlay {
 fn broadcast(content: &[u8], hops: u16) -> (SwarmId, Message<EndpointId>) {
     let id = blake3(content);
     // A broadcast, whole, and sent to the whole swarm.
-    let bytes = postcard::to_stdvec(&(SWARM, 1_u8, 0_u8, id, content, 0_u8, hops));
+    let bytes = postcard::to_vec(&(SWARM, 1_u8, 0_u8, id, content, 0_u8, hops));
     (SWARM, postcard::from_bytes(&bytes.unwrap()).unwrap())
 }
 
 /// The message id that the protocol assigns to `content`.
 fn blake3(content: &[u8]) -> [u8; 32] {
     let sent = message(content);
-    let bytes = postcard::to_stdvec(&sent).unwrap();
+    let bytes = postcard::to_vec(&sent).unwrap();
     bytes[34..66].try_into().unwrap()
 }
 
@@ -38,11 +40,8 @@ fn a_slow_driver_has_a_bounded_queue_and_is_told_of_the_loss() {
         overlay.received(peer(1), broadcast(&n.to_be_bytes(), 0), now);
     }
     assert_eq!(overlay.messages.len(), GOSSIP_WAITING_MAX);
-    assert!(matches!(
-        overlay.poll_input(),
-        Some(Input::GossipLagged { .. })
-    ));
-    assert!(matches!(overlay.poll_input(), Some(Input::Gossip { .. })));
+    assert_matches!(overlay.poll_input(), Some(Input::GossipLagged { .. }));
+    assert_matches!(overlay.poll_input(), Some(Input::Gossip { .. }));
 }
 
 /// The protocol's 16-bit hop count panics on overflow when overflow checks are on.
@@ -81,8 +80,7 @@ fn made_up_addresses_do_not_pile_up() {
         key[..8].copy_from_slice(&n.to_be_bytes());
         let node = iroh::SecretKey::from_bytes(&key).public();
         // A membership message: a shuffle reply with one node and its addresses.
-        let bytes =
-            postcard::to_stdvec(&(SWARM, 0_u8, 3_u8, vec![(node, Some(vec![7_u8; 1_000]))]));
+        let bytes = postcard::to_vec(&(SWARM, 0_u8, 3_u8, vec![(node, Some(vec![7_u8; 1_000]))]));
         let reply = postcard::from_bytes(&bytes.unwrap()).unwrap();
         overlay.received(peer(1), (SWARM, reply), now);
         while overlay.poll().is_some() {}

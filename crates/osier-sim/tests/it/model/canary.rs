@@ -1,5 +1,7 @@
 //! The checker must find one deliberate bug per property.
 
+use std::assert_matches;
+
 use osier_sim::model::{Budget, Canary, Failure, Setup};
 
 use super::explore::{Found, explore};
@@ -22,10 +24,7 @@ fn finds_a_false_complete() {
         ..Budget::default()
     };
     let found = found(Canary::ForgetfulDisk, budget);
-    assert!(matches!(
-        found.failure,
-        Some((Failure::FalseComplete(_), _))
-    ));
+    assert_matches!(found.failure, Some((Failure::FalseComplete(_), _)));
     let events = [
         " 0       0 ms  the client opens the topic",
         " 1       0 ms  Hello to archive A arrives",
@@ -51,12 +50,12 @@ fn finds_a_missed_deadline() {
         ..Budget::default()
     };
     let found = found(Canary::NoTicks, budget);
-    assert!(matches!(found.failure, Some((Failure::Overdue(_), _))));
+    assert_matches!(found.failure, Some((Failure::Overdue(_), _)));
 }
 
 /// `CMP-212`: a session's end is never reported.
 #[test]
 fn finds_a_session_without_an_end() {
     let found = found(Canary::LostEnd, Budget::default());
-    assert!(matches!(found.failure, Some((Failure::Ends(_), _))));
+    assert_matches!(found.failure, Some((Failure::Ends(_), _)));
 }

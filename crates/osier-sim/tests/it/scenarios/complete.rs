@@ -1,5 +1,7 @@
 //! What "complete" means when archives come and go (`POL-5`, `POL-209`, `STO-22`).
 
+use std::assert_matches;
+
 use osier_core::{Coverage, Role};
 use osier_sim::{Action, MS, NodeSpec, SEC, World};
 use osier_status::{DegradedReason, SyncEvent, Synced, TopicPhase};
@@ -213,7 +215,7 @@ fn the_archive_at_home_is_complete_while_the_laptop_is_closed() {
         leave(&mut world, OWNER);
         world.run_for(60 * SEC);
         let away = complete(&world, HOME).expect("it was in sync").away;
-        assert!(matches!(away[..], [archive] if archive.node == world.node_id(OWNER)));
+        assert_matches!(away[..], [archive] if archive.node == world.node_id(OWNER));
 
         leave(&mut world, HOME);
         world.run_for(60 * SEC);

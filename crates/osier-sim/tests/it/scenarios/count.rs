@@ -1,5 +1,7 @@
 //! Counts on a light node whose two archives differ (`VAL-13`).
 
+use std::assert_matches;
+
 use osier_core::Role;
 use osier_session::ReadMark;
 use osier_sim::{MS, NodeSpec, SEC, World};
@@ -32,10 +34,10 @@ fn an_unread_count_is_not_proven_until_the_archives_have_met_again() {
         let view = world.open_unread(LIGHT, 0, ReadMark::START);
         world.run_for(SEC);
         let unproven = world.screen(view).unproven;
-        assert!(matches!(unproven, Some(Unproven::Waiting(nodes)) if nodes.len() == 2));
+        assert_matches!(unproven, Some(Unproven::Waiting(nodes)) if nodes.len() == 2);
         world.run_for(3 * SEC);
         let unproven = world.screen(view).unproven;
-        assert!(matches!(unproven, Some(Unproven::Failed(reasons)) if reasons.len() == 2));
+        assert_matches!(unproven, Some(Unproven::Failed(reasons)) if reasons.len() == 2);
 
         world.reconnect(&[HOME], &[SECOND]);
         assert!(world.run_while(120 * SEC, |world| world.screen(view).unproven.is_some()));
@@ -60,7 +62,7 @@ fn a_count_of_values_stops_being_proven_while_the_archives_differ() {
         world.set_value((SECOND, 0), None, "1", Some("yes"));
         world.run_for(5 * SEC);
         let unproven = world.screen(view).unproven;
-        assert!(matches!(unproven, Some(Unproven::Failed(_))));
+        assert_matches!(unproven, Some(Unproven::Failed(_)));
 
         world.reconnect(&[HOME], &[SECOND]);
         assert!(world.run_while(120 * SEC, |world| world.screen(view).unproven.is_some()));

@@ -1,5 +1,7 @@
 //! Archives with many runs, in a topic whose checkpoints cannot list all tips (`CMP-225`, `SES-33`).
 
+use std::assert_matches;
+
 use osier_core::{Role, limit::CHECKPOINT_TIPS_MAX, testing::Chain};
 use osier_sim::{Action, MS, NodeSpec, SEC, World};
 use osier_status::TopicPhase;
@@ -112,7 +114,7 @@ fn a_timeline_does_not_fail_while_an_owner_out_of_reach_writes() {
     }
     world.run_for(5 * SEC);
     no_violation(&world);
-    assert!(matches!(verdict(&world), TimelineVerdict::Proven { .. }));
+    assert_matches!(verdict(&world), TimelineVerdict::Proven { .. });
 }
 
 /// `BKT-208`.

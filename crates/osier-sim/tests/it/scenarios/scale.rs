@@ -1,6 +1,9 @@
 //! Many authors, many topics, many providers.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    assert_matches,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use osier_core::{Role, testing::Chain};
 use osier_policy::{SpaceFacts, SpaceManifest, SpaceVerdict, TopicState, space_verdict};
@@ -87,10 +90,10 @@ fn manifest_grows_while_joining() {
     world.partition(&[0], &[1]);
     world.run_for(30 * SEC);
     world.publish(0, 3, 5);
-    assert!(matches!(
+    assert_matches!(
         space(&world, 1, &grown),
         SpaceVerdict::Pending { .. } | SpaceVerdict::ControlPending | SpaceVerdict::ControlDegraded
-    ));
+    );
     world.reconnect(&[0], &[1]);
     let done = world.run_while(90 * SEC, |world| space(world, 1, &grown) != synced_of(2, 3));
     no_violation(&world);

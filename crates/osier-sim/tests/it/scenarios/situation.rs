@@ -1,6 +1,8 @@
 //! Ordinary situations in which inferring "complete" goes wrong (`POL-5`). Each has a counterpart
 //! with real processes in `tests/it/sync/situation.rs`.
 
+use std::assert_matches;
+
 use osier_core::{Control, Coverage, Role};
 use osier_policy::Rank;
 use osier_sim::{Action, MS, NodeSpec, SEC, World};
@@ -100,10 +102,7 @@ fn an_outdated_archive_and_an_owner_that_lost_entries_wait_for_a_person() {
             assert_eq!(phase(&world, node), Some(TopicPhase::Failed));
         }
         assert_eq!(next_step(&world, ARCHIVE), Some(NextStep::DeclareComplete));
-        assert!(matches!(
-            next_step(&world, JOINER),
-            Some(NextStep::AskArchive(_))
-        ));
+        assert_matches!(next_step(&world, JOINER), Some(NextStep::AskArchive(_)));
         world.declare_complete(ARCHIVE, 0);
         world.run_for(10 * SEC);
         for node in [OWNER, ARCHIVE, JOINER] {

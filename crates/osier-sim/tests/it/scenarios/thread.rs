@@ -1,5 +1,7 @@
 //! Threads and reactions (`specs/24-threads.md`), where random runs are too small to test them.
 
+use std::assert_matches;
+
 use osier_core::{Entry, Role, Verified, testing::Chain};
 use osier_roster::Change;
 use osier_session::{Anchor, Mark, ReadMark};
@@ -291,10 +293,7 @@ fn archives_with_different_replies_prove_no_count() {
     world.reply((ARCHIVE, 0), question.hash(), "here");
     world.reply((OTHER, 0), question.hash(), "there");
     world.run_for(5 * SEC);
-    assert!(matches!(
-        world.screen(channel).unproven,
-        Some(Unproven::Failed(_))
-    ));
+    assert_matches!(world.screen(channel).unproven, Some(Unproven::Failed(_)));
 
     world.reconnect(&[ARCHIVE], &[OTHER]);
     assert!(world.run_while(120 * SEC, |world| world.screen(channel).unproven.is_some()));

@@ -167,8 +167,7 @@ impl RosterAuthority {
     pub(crate) fn sequencer_addresses(&self) -> Vec<String> {
         self.log
             .as_ref()
-            .map(|log| log.latest_sequencer().addresses.clone())
-            .unwrap_or_default()
+            .map_or_default(|log| log.latest_sequencer().addresses.clone())
     }
 
     pub(crate) fn follow(&mut self, log: &Arc<Log>, cx: &mut Context<'_>) -> RosterChange {

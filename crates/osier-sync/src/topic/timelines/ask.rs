@@ -415,7 +415,7 @@ fn unasked_author(
 
 fn floor_time(base: &Base) -> Timestamp {
     let floor = base.commits.held().summary.coverage.floor();
-    floor.map(|floor| floor.time).unwrap_or_default()
+    floor.map_or_default(|floor| floor.time)
 }
 
 fn fail(inquiry: &mut Inquiry, result: SessionResult, cx: &mut Context<'_>) {

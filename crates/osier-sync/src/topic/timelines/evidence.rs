@@ -64,7 +64,7 @@ impl RangeEvidence {
         let marker = excerpt.marker();
         let messages = excerpt.messages();
         let newest = messages.range(..request.horizon).next_back();
-        let newest = newest.map(|(mark, _)| mark.time()).unwrap_or_default();
+        let newest = newest.map_or_default(|(mark, _)| mark.time());
         let signed = checkpoint.checkpoint.time.min(checkpoint.at);
         Self {
             began: request.began,

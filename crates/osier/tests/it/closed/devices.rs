@@ -1,6 +1,6 @@
 //! One person on several devices.
 
-use std::net::SocketAddr;
+use std::{assert_matches, net::SocketAddr};
 
 use osier::{Event, Membership, Order, Osier, Position, ReadMark, RosterError, Value};
 
@@ -23,10 +23,7 @@ async fn messages_and_values_belong_to_the_member() {
     assert_eq!(phone.id(), laptop.id());
     let spare = laptop.space.device_link().await.unwrap();
     let refused = refusal(club.owner.node.join_link(&spare).await);
-    assert!(
-        matches!(refused, RosterError::NotPermitted(_)),
-        "{refused:?}"
-    );
+    assert_matches!(refused, RosterError::NotPermitted(_));
 
     let on_laptop = laptop.topic("general").await;
     shows(&on_laptop, &[]).await;
@@ -87,7 +84,7 @@ async fn a_recovery_link_replaces_a_lost_device() {
     new.space.replace_recovery_link(&recovery).await.unwrap();
     let thief = club.node("thief").await;
     let refused = refusal(thief.join_link(&recovery).await);
-    assert!(matches!(refused, RosterError::LinkClosed(_)), "{refused:?}");
+    assert_matches!(refused, RosterError::LinkClosed(_));
     club.close(&[&lost.node, &new.node, &thief]).await;
 }
 

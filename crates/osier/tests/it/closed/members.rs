@@ -1,6 +1,6 @@
 //! Invites, removals, admins and private topics.
 
-use std::time::Duration;
+use std::{assert_matches, time::Duration};
 
 use osier::{
     Event, JoinOptions, Kind, Membership, Position, Removal, RosterError, SpaceCursor,
@@ -49,7 +49,7 @@ async fn an_invite_works_with_only_the_server_online_and_as_often_as_it_says() {
     assert_eq!(refusal(one), refusal(other));
     for link in [&once, &brief, &closed] {
         let refused = refusal(late.join_link(link).await);
-        assert!(matches!(refused, RosterError::LinkClosed(_)), "{refused:?}");
+        assert_matches!(refused, RosterError::LinkClosed(_));
         assert!(late.topics().unwrap().is_empty());
     }
     for ticket in [first.space.ticket(), first.topic("general").await.ticket()] {
@@ -76,10 +76,7 @@ async fn a_removed_member_is_told_and_gets_nothing_new() {
     let mut overheard = theirs.ephemeral().await.unwrap();
 
     let refused = refusal(stays.space.remove_member(gone.id()).await);
-    assert!(
-        matches!(refused, RosterError::NotPermitted(_)),
-        "{refused:?}"
-    );
+    assert_matches!(refused, RosterError::NotPermitted(_));
     club.owner.space.remove_member(gone.id()).await.unwrap();
     stays.until_roster(|roster| roster.members.len() == 2).await;
     general.publish("after").await.unwrap();
@@ -198,10 +195,7 @@ async fn an_admin_retracts_any_message_and_streams_say_so() {
     let mut watch = club.owner.space.watch_messages().await.unwrap();
 
     let refused = refusal(theirs.retract(first).await);
-    assert!(
-        matches!(refused, RosterError::NotPermitted(_)),
-        "{refused:?}"
-    );
+    assert_matches!(refused, RosterError::NotPermitted(_));
     club.owner.space.set_admin(admin.id(), true).await.unwrap();
     theirs.retract(first).await.unwrap();
     let screen = shows(&general, &["second"]).await;
@@ -262,10 +256,7 @@ async fn a_topics_stream_reports_an_admins_retraction_and_repeats_it_when_resume
 
     let end = theirs.info().await.unwrap().end;
     let mut resumed = theirs.watch_resumed(end).await.unwrap();
-    assert!(matches!(
-        resumed.next().await,
-        Some(Event::Sync(SyncEvent::State(_)))
-    ));
+    assert_matches!(resumed.next().await, Some(Event::Sync(SyncEvent::State(_))));
     assert_eq!(
         in_time("its repeat", next_withdrawal(&mut resumed)).await,
         Some(first)

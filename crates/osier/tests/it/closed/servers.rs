@@ -1,6 +1,6 @@
 //! A space outlives its server and its owner's device.
 
-use std::time::Duration;
+use std::{assert_matches, time::Duration};
 
 use osier::{MemberRole, RosterError, Writing};
 use tokio::time::sleep;
@@ -16,12 +16,9 @@ async fn nothing_changes_while_the_server_is_away_and_all_goes_on_after_its_rest
     club.server.shutdown().await;
 
     let refused = refusal(club.owner.space.remove_member(member.id()).await);
-    assert!(
-        matches!(
-            refused,
-            RosterError::SequencerUnreachable(_) | RosterError::Unanswered
-        ),
-        "{refused:?}"
+    assert_matches!(
+        refused,
+        RosterError::SequencerUnreachable(_) | RosterError::Unanswered
     );
     general.publish("meanwhile").await.unwrap();
 

@@ -28,18 +28,7 @@ use osier::{
 };
 
 fn archive_report(value: &ArchiveReport) {
-    let ArchiveReport {
-        url: _,
-        writer: _,
-        as_of: _,
-        complete: _,
-        entries: _,
-        segments: _,
-        bytes: _,
-        transferred_bytes: _,
-        faults: _,
-        ..
-    } = value;
+    let ArchiveReport { .. } = value;
 }
 
 fn away(value: &Away) {
@@ -89,14 +78,7 @@ fn bucket_outcome(value: &BucketOutcome) {
 }
 
 fn bucket_settings(value: &BucketSettings) {
-    let BucketSettings {
-        destination: _,
-        interval: _,
-        allow: _,
-        instance_credentials: _,
-        cache_bytes: _,
-        ..
-    } = value;
+    let BucketSettings { .. } = value;
 }
 
 fn bucket_state(value: &BucketState) {
@@ -378,14 +360,7 @@ fn restored(value: &Restored) {
 }
 
 fn restored_topic(value: &RestoredTopic) {
-    let RestoredTopic {
-        id: _,
-        name: _,
-        entries: _,
-        as_of: _,
-        declared: _,
-        ..
-    } = value;
+    let RestoredTopic { .. } = value;
 }
 
 fn role(value: &Role) {

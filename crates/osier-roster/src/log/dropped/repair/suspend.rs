@@ -55,8 +55,7 @@ impl Repair<'_> {
         let cut_of = |topic, device| {
             revisions
                 .get(&(topic, device))
-                .map(|revision| revision.cut.clone())
-                .unwrap_or_default()
+                .map_or_default(|revision| revision.cut.clone())
         };
         let cuts = cuts_of(&writers, &cut_of);
         self.amend(

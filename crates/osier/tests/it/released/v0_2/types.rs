@@ -52,16 +52,7 @@ fn command_error(value: &CommandError) {
 }
 
 fn completion_detail(value: &CompletionDetail) {
-    let CompletionDetail {
-        complete_until: _,
-        away: _,
-        withheld_items: _,
-        is_recovering: _,
-        has_duplicate: _,
-        pending_entries: _,
-        next_step: _,
-        ..
-    } = value;
+    let CompletionDetail { .. } = value;
 }
 
 fn error(value: &Error) {
@@ -134,21 +125,11 @@ fn error_kind(value: &ErrorKind) {
 }
 
 fn grant_scope(value: &GrantScope) {
-    let GrantScope {
-        applied: _,
-        overridden: _,
-        foreign: _,
-        ..
-    } = value;
+    let GrantScope { .. } = value;
 }
 
 fn incomplete_topic(value: &IncompleteTopic) {
-    let IncompleteTopic {
-        id: _,
-        name: _,
-        reason: _,
-        ..
-    } = value;
+    let IncompleteTopic { .. } = value;
 }
 
 fn malformed(value: &Malformed) {
@@ -166,14 +147,7 @@ fn malformed(value: &Malformed) {
 }
 
 fn message(value: &Message) {
-    let Message {
-        entry: _,
-        mark: _,
-        removed: _,
-        is_future: _,
-        is_pending: _,
-        ..
-    } = value;
+    let Message { .. } = value;
 }
 
 fn next_step(value: &NextStep) {
@@ -211,13 +185,7 @@ fn node_error(value: &NodeError) {
 }
 
 fn not_granted(value: &NotGranted) {
-    let NotGranted {
-        topic: _,
-        owner: _,
-        node: _,
-        why: _,
-        ..
-    } = value;
+    let NotGranted { .. } = value;
 }
 
 fn not_granted_because(value: &NotGrantedBecause) {
@@ -242,14 +210,7 @@ fn order_key(value: &OrderKey) {
 }
 
 fn problem(value: &Problem) {
-    let Problem {
-        part: _,
-        topic: _,
-        text: _,
-        since: _,
-        is_serious: _,
-        ..
-    } = value;
+    let Problem { .. } = value;
 }
 
 fn removal(value: &Removal) {
@@ -262,15 +223,7 @@ fn removal(value: &Removal) {
 }
 
 fn restored_topic(value: &RestoredTopic) {
-    let RestoredTopic {
-        id: _,
-        name: _,
-        entries: _,
-        as_of: _,
-        declared: _,
-        recovering: _,
-        ..
-    } = value;
+    let RestoredTopic { .. } = value;
 }
 
 fn shortfall(value: &Shortfall) {
@@ -286,27 +239,15 @@ fn shortfall(value: &Shortfall) {
 }
 
 fn space_completion(value: &SpaceCompletion) {
-    let SpaceCompletion { incomplete: _, .. } = value;
+    let SpaceCompletion { .. } = value;
 }
 
 fn space_message(value: &SpaceMessage) {
-    let SpaceMessage {
-        topic: _,
-        entry: _,
-        position: _,
-        phase: _,
-        ..
-    } = value;
+    let SpaceMessage { .. } = value;
 }
 
 fn space_topic(value: &SpaceTopic) {
-    let SpaceTopic {
-        owner: _,
-        secret: _,
-        name: _,
-        writing: _,
-        ..
-    } = value;
+    let SpaceTopic { .. } = value;
 }
 
 fn space_update(value: &SpaceUpdate) {
@@ -337,26 +278,11 @@ fn store_fault(value: &StoreFault) {
 }
 
 fn timeline_status(value: &TimelineStatus) {
-    let TimelineStatus {
-        unproven: _,
-        has_older: _,
-        has_newer: _,
-        is_topic_complete: _,
-        topic_phase: _,
-        away: _,
-        ..
-    } = value;
+    let TimelineStatus { .. } = value;
 }
 
 fn timeline_update(value: &TimelineUpdate) {
-    let TimelineUpdate {
-        messages: _,
-        live: _,
-        status: _,
-        place: _,
-        revision: _,
-        ..
-    } = value;
+    let TimelineUpdate { .. } = value;
 }
 
 fn unproven(value: &Unproven) {

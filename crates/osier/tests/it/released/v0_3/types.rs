@@ -35,22 +35,7 @@ fn command_error(value: &CommandError) {
 }
 
 fn completion_detail(value: &CompletionDetail) {
-    let CompletionDetail {
-        complete_until: _,
-        away: _,
-        withheld_items: _,
-        is_recovering: _,
-        entries_before_loss: _,
-        has_duplicate: _,
-        pending_entries: _,
-        refused_by: _,
-        is_reconnecting: _,
-        light_members: _,
-        refusal: _,
-        clock_error_ms: _,
-        next_step: _,
-        ..
-    } = value;
+    let CompletionDetail { .. } = value;
 }
 
 fn error(value: &Error) {
@@ -117,31 +102,15 @@ fn halt(value: &Halt) {
 }
 
 fn invite(value: &Invite) {
-    let Invite {
-        key: _,
-        maker: _,
-        uses: _,
-        used: _,
-        expires: _,
-        ..
-    } = value;
+    let Invite { .. } = value;
 }
 
 fn lost_change(value: &LostChange) {
-    let LostChange {
-        text: _,
-        is_removal: _,
-        ..
-    } = value;
+    let LostChange { .. } = value;
 }
 
 fn member(value: &Member) {
-    let Member {
-        id: _,
-        role: _,
-        devices: _,
-        ..
-    } = value;
+    let Member { .. } = value;
 }
 
 fn member_role(value: &MemberRole) {
@@ -164,16 +133,7 @@ fn membership(value: &Membership) {
 }
 
 fn message(value: &Message) {
-    let Message {
-        entry: _,
-        member: _,
-        mark: _,
-        removed: _,
-        is_future: _,
-        is_pending: _,
-        values: _,
-        ..
-    } = value;
+    let Message { .. } = value;
 }
 
 fn node_error(value: &NodeError) {
@@ -203,18 +163,7 @@ fn node_error(value: &NodeError) {
 }
 
 fn roster(value: &Roster) {
-    let Roster {
-        membership: _,
-        me: _,
-        members: _,
-        invites: _,
-        topics: _,
-        archives: _,
-        sequencer: _,
-        halt: _,
-        lost: _,
-        ..
-    } = value;
+    let Roster { .. } = value;
 }
 
 fn roster_error(value: &RosterError) {
@@ -231,13 +180,7 @@ fn roster_error(value: &RosterError) {
 }
 
 fn roster_topic(value: &RosterTopic) {
-    let RosterTopic {
-        id: _,
-        name: _,
-        readers: _,
-        writing: _,
-        ..
-    } = value;
+    let RosterTopic { .. } = value;
 }
 
 fn space_update(value: &SpaceUpdate) {
@@ -251,28 +194,11 @@ fn space_update(value: &SpaceUpdate) {
 }
 
 fn timeline_status(value: &TimelineStatus) {
-    let TimelineStatus {
-        unproven: _,
-        has_older: _,
-        has_newer: _,
-        is_topic_complete: _,
-        topic_phase: _,
-        away: _,
-        withheld_labels: _,
-        ..
-    } = value;
+    let TimelineStatus { .. } = value;
 }
 
 fn timeline_update(value: &TimelineUpdate) {
-    let TimelineUpdate {
-        messages: _,
-        live: _,
-        status: _,
-        place: _,
-        revision: _,
-        read_mark: _,
-        ..
-    } = value;
+    let TimelineUpdate { .. } = value;
 }
 
 fn unproven(value: &Unproven) {
@@ -290,43 +216,17 @@ fn unproven(value: &Unproven) {
 }
 
 fn unread(value: &Unread) {
-    let Unread {
-        count: _,
-        has_more: _,
-        is_by_date: _,
-        unproven: _,
-        ..
-    } = value;
+    let Unread { .. } = value;
 }
 
 fn value(value: &Value) {
-    let Value {
-        author: _,
-        member: _,
-        key: _,
-        bytes: _,
-        mark: _,
-        is_pending: _,
-        ..
-    } = value;
+    let Value { .. } = value;
 }
 
 fn value_update(value: &ValueUpdate) {
-    let ValueUpdate {
-        values: _,
-        unproven: _,
-        away: _,
-        withheld_labels: _,
-        ..
-    } = value;
+    let ValueUpdate { .. } = value;
 }
 
 fn values(value: &Values) {
-    let Values {
-        list: _,
-        count: _,
-        withheld: _,
-        older: _,
-        ..
-    } = value;
+    let Values { .. } = value;
 }
