@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, fs};
 use anyhow::Result;
 use cargo_metadata::{DependencyKind, Metadata, MetadataCommand, Package};
 
-use crate::{parts, report};
+use crate::{parts, process::Cmd, report};
 
 /// Each crate's name without the prefix `osier-`, its layer, and the crates of lower layers that it
 /// may use (`*` for all). Dev-dependencies may come from any lower layer.
@@ -88,12 +88,12 @@ pub(crate) fn run() -> Result<()> {
     let metadata = MetadataCommand::new()
         .other_options(["--locked".to_owned()])
         .exec()?;
-    let mut findings = check(&metadata);
+    let mut findings = check(&metadata)?;
     findings.extend(parts::check()?);
     report::findings(&findings).inspect(|()| println!("arrows ok"))
 }
 
-fn check(metadata: &Metadata) -> Vec<String> {
+fn check(metadata: &Metadata) -> Result<Vec<String>> {
     let mut findings = Vec::new();
     for package in metadata.workspace_packages() {
         let name = short(&package.name);
@@ -106,10 +106,10 @@ fn check(metadata: &Metadata) -> Vec<String> {
         }
         findings.extend(layering(name, package));
         if PURE.contains(&name) {
-            findings.extend(purity(name, package, metadata));
+            findings.extend(purity(name, package, metadata)?);
         }
     }
-    findings
+    Ok(findings)
 }
 
 fn short(package: &str) -> &str {
@@ -138,13 +138,15 @@ fn layering(name: &str, package: &Package) -> Vec<String> {
     findings.collect()
 }
 
-fn purity(name: &str, package: &Package, metadata: &Metadata) -> Vec<String> {
+fn purity(name: &str, package: &Package, metadata: &Metadata) -> Result<Vec<String>> {
     let direct = package
         .dependencies
         .iter()
         .filter(|dependency| dependency.kind != DependencyKind::Development)
         .map(|dependency| dependency.name.as_str());
-    let mut findings: Vec<_> = transitive(package, metadata)
+    let mut findings: Vec<_> = transitive(package)?
+        .iter()
+        .map(String::as_str)
         .filter(|used| IMPURE.contains(used))
         .chain(direct.filter(|used| RANDOM.contains(used)))
         .map(|used| format!("{name}: is pure, but depends on {used}"))
@@ -157,25 +159,19 @@ fn purity(name: &str, package: &Package, metadata: &Metadata) -> Vec<String> {
             "{name}: needs a link to the clippy.toml of osier-core"
         ));
     }
-    findings
+    Ok(findings)
 }
 
-/// Names every package that `package` reaches through normal dependencies.
-fn transitive<'a>(package: &'a Package, metadata: &'a Metadata) -> impl Iterator<Item = &'a str> {
-    let graph = metadata.resolve.as_ref().expect("loaded with dependencies");
-    let mut reached = BTreeSet::new();
-    let mut pending = vec![&package.id];
-    while let Some(id) = pending.pop() {
-        for edge in &graph[id].deps {
-            let mut kinds = edge.dep_kinds.iter();
-            if kinds.any(|dependency| dependency.kind == DependencyKind::Normal)
-                && reached.insert(&edge.pkg)
-            {
-                pending.push(&edge.pkg);
-            }
-        }
-    }
-    reached.into_iter().map(|id| metadata[id].name.as_str())
+/// Names every package that `package` reaches through normal dependencies. The graph in the metadata
+/// would also have those that the features of other crates enable.
+fn transitive(package: &Package) -> Result<BTreeSet<String>> {
+    let tree =
+        Cmd::new("cargo tree --locked --edges normal --all-features --target all --prefix none")
+            .args(["--manifest-path", package.manifest_path.as_str()])
+            .args(["--package", package.name.as_str()])
+            .output()?;
+    let names = tree.lines().filter_map(|line| line.split(' ').next());
+    Ok(names.map(str::to_owned).collect())
 }
 
 #[cfg(test)]
@@ -212,7 +208,7 @@ mod tests {
 
     fn findings(root: &TempDir) -> String {
         let metadata = MetadataCommand::new().current_dir(root.path()).exec();
-        check(&metadata.unwrap()).join("\n")
+        check(&metadata.unwrap()).unwrap().join("\n")
     }
 
     #[test]
