@@ -16,14 +16,15 @@ pub(crate) fn binary() -> PathBuf {
 
 fn beside_the_tests(name: &str) -> PathBuf {
     let test = env::current_exe().expect("a running test has a path");
+    // Cargo does not promise how deep a test lies in its profile's directory.
     let profile = test
-        .parent()
-        .and_then(Path::parent)
-        .expect("tests lie in PROFILE/deps");
+        .ancestors()
+        .find(|dir| dir.join("osier").is_file())
+        .expect("`cargo build` has built `osier`");
     let binary = profile.join(name);
     assert!(
         binary.exists(),
-        "{} is missing: `cargo build` builds `osier`, and `cargo xtask test all-releases` the releases",
+        "{} is missing: `cargo test` builds the examples, and `cargo xtask test all-releases` the releases",
         binary.display()
     );
     binary
