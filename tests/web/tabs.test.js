@@ -40,7 +40,7 @@ function obeyMishaps() {
   mishaps.onmessage = ({ data }) => {
     if (data === "panic") osierPanicked("on purpose");
     if (data === "end") close();
-    if (data === "hang") for (const end = Date.now() + 120_000; Date.now() < end; );
+    if (data === "hang") for (const end = Date.now() + 120_000; Date.now() < end;);
   };
 }
 
@@ -243,7 +243,7 @@ test("after an orderly hand-over, the outcome of each call is known", LIMIT, asy
       await app.open();
       await app.node.topics();
       new BroadcastChannel("close").postMessage("now");
-      for (const end = Date.now() + 2000; Date.now() < end; );
+      for (const end = Date.now() + 2000; Date.now() < end;);
       const outcome = await app.outcome(app.node.createTopic("notes"));
       return { ...outcome, topics: (await app.node.topics()).map((topic) => topic.name) };
     });
@@ -291,7 +291,7 @@ test("a worker that uses a file is not interrupted by a reload", EXIT, async (t)
       const file = await handle.createSyncAccessHandle();
       const write = (text) => file.write(new TextEncoder().encode(text), { at: 0 });
       orders.postMessage("begun");
-      for (const end = Date.now() + 500; Date.now() < end; ) write("busy");
+      for (const end = Date.now() + 500; Date.now() < end;) write("busy");
       write("done");
     };
   });

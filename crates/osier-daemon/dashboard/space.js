@@ -137,7 +137,7 @@ function showSetAside(id, roster) {
 /**
  * The server refuses if the number that the dialog shows is no longer right.
  * @param {string} id @param {SetAside} setAside
- * @param {string} what @param {keyof DECISIONS} decision
+ * @param {string} what @param {keyof typeof DECISIONS} decision
  */
 function askToSettle(id, { topic, device, entries, erases }, what, decision) {
   const { verb, done, effect } = DECISIONS[decision];
