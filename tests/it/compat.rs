@@ -6,6 +6,7 @@
 mod bucket;
 mod closed;
 mod data_directory;
+mod iroh_relay;
 mod kept;
 mod offered;
 mod recording;

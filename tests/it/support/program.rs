@@ -61,6 +61,14 @@ impl Program {
         self
     }
 
+    /// The same, started where `other` is.
+    pub(crate) fn at_host_of(self, other: &Self) -> Self {
+        Self {
+            binary: self.binary,
+            ..other.clone()
+        }
+    }
+
     /// Whether it runs in a network of its own, where only commands reach its API.
     pub(super) fn is_in_a_network(&self) -> bool {
         !self.wrapper.is_empty()
