@@ -263,15 +263,24 @@ fn a_backup_from_before_the_join_does_not_answer_for_the_lost_store() {
     assert_eq!(phase(&world, 0), Some(TopicPhase::Failed));
 }
 
-/// `STO-212`: the copy lacks nothing, but the store that has replaced it lists it.
-#[test]
-fn a_copy_from_before_a_restore_is_not_away_for_good() {
+/// The third has noticed a rollback, and taken a new store id. Its backup has the old id, and every entry.
+fn three_archives_after_a_renewal() -> World {
     let mut world = three_archives();
-    world.stop(2);
     world.act(&Action::BackUp { node: 2 });
-    world.wipe(2);
+    world.publish(2, 0, 3);
+    world.run_for(10 * SEC);
+    world.stop(2);
+    world.roll_back(2);
     world.start(2);
     world.run_for(30 * SEC);
+    assert_eq!(phase(&world, 2), Some(TopicPhase::Synced));
+    world
+}
+
+/// `STO-212`: the copy lacks nothing, but the store that has replaced it lists it.
+#[test]
+fn a_copy_from_before_a_renewal_is_not_away_for_good() {
+    let mut world = three_archives_after_a_renewal();
     world.stop(2);
     world.roll_back(2);
     world.start(2);
