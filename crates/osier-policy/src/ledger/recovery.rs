@@ -62,9 +62,23 @@ impl Ledger {
     /// Whether another store of this node lists the present one, and so has replaced it. The present
     /// one is then a copy that was put back.
     pub fn is_store_replaced(&self) -> bool {
+        self.successors().next().is_some()
+    }
+
+    /// Records that the stores which had replaced the present one went away when it was put back.
+    pub fn leave_successors(&mut self) {
+        let successors: Vec<StoreId> = self.successors().collect();
+        for id in successors {
+            self.leave_own(id);
+        }
+    }
+
+    fn successors(&self) -> impl Iterator<Item = StoreId> {
         let present = (self.own.node(), self.store());
-        let mut stores = self.stores.of(self.own.node());
-        stores.any(|store| store.newest.key() != present && store.lists(present))
+        self.stores
+            .of(self.own.node())
+            .filter(move |store| store.newest.key() != present && store.lists(present))
+            .map(|store| store.newest.checkpoint.store)
     }
 
     /// Gives up all that is owed, and whatever the stores that are out of reach may hold.

@@ -294,6 +294,32 @@ fn a_copy_from_before_a_renewal_is_not_away_for_good() {
     }
 }
 
+/// `CMP-222`: the first rollback renews the store id, and no other archive watches the second.
+#[test]
+fn a_second_rollback_to_a_copy_that_was_never_complete_raises_no_alarm() {
+    let owner = NodeSpec::archive().trusting(1, 100, Role::Archive);
+    let mut world = joined_through(&[0], vec![owner, NodeSpec::archive()]);
+    world.start(1);
+    world.run_for(10 * SEC);
+    world.act(&Action::BackUp { node: 1 });
+    world.start(0);
+    world.publish(0, 0, 3);
+    world.run_for(30 * SEC);
+    for rollback in 1..=2 {
+        world.publish(1, 0, 3);
+        world.run_for(10 * SEC);
+        world.stop(0);
+        world.stop(1);
+        world.roll_back(1);
+        world.act(&Action::BackUp { node: 1 });
+        start_all(&mut world);
+        world.run_for(60 * SEC);
+        no_violation(&world);
+        let phases = [0, 1].map(|node| phase(&world, node));
+        assert_eq!(phases, [Some(TopicPhase::Synced); 2], "rollback {rollback}");
+    }
+}
+
 /// `POL-207`: the member's last session ended while the second archive was still trusted.
 #[test]
 fn an_archive_that_has_lost_trust_is_not_away() {

@@ -149,6 +149,11 @@ impl History {
             && !self.run.has_renewed_replaced_store
             && self.ledger.is_store_replaced();
         self.run.has_renewed_replaced_store |= renews;
+        // A copy that has been complete stops waiting for those stores once it has recovered alone.
+        // Any other needs the word of an archive that waits for them too (`POL-205`).
+        if renews && !self.completeness.has_everything {
+            self.ledger.leave_successors();
+        }
         renews
     }
 }
