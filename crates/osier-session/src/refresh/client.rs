@@ -9,7 +9,7 @@ use osier_core::{
     Checkpoint, EntryHash, Head, Instant, KeyCache, NodeId, Seq, Signed, SignedEntry, Timestamp,
     authenticate, limit::FUTURE_SLACK_MS,
 };
-use osier_view::{Summary, View, ViewError};
+use osier_view::{ScreenEdit, Summary, View, ViewError};
 
 use super::{
     Receipt, RefreshMarker, RefreshOrder, Refreshed,
@@ -28,7 +28,7 @@ use crate::{
     liveness::Moved,
     message::{Entries, Hello, Message, Mode},
     output::{ClientEnd, CutReason, SessionOutput, Started},
-    screen::{Question, ScreenGoal, ScreenSource, Step},
+    screen::{Question, ScreenChange, ScreenGoal, ScreenSource, Step},
     session::{Interruption, Session},
     successors::{self, Links},
     version::{CAPABILITY_AUDIT, RequestKind},
@@ -57,6 +57,7 @@ enum State {
     /// With what to store afterwards, unless this is a delivery.
     Uploading(Upload, Option<Box<Conclusion>>),
     AwaitingScreen(Box<Question>, Box<Conclusion>),
+    AwaitingScreenSuccessors(Box<Question>, ScreenChange, Box<Conclusion>),
     Storing(Box<RefreshMarker>, Matched),
     /// Between two of the others.
     Changing,
@@ -177,10 +178,26 @@ impl RefreshClient {
             (State::Uploading(upload, conclusion), Message::Receipt(signed)) => {
                 self.on_receipt(upload, conclusion, signed, now)
             }
-            (State::AwaitingScreen(question, mut conclusion), Message::ScreenChange(change)) => {
-                let edit = question.on_answer(change, self.config.topic, &mut self.keys)?;
-                conclusion.refreshed.screen = Some(edit);
-                self.store(*conclusion);
+            (State::AwaitingScreen(question, conclusion), Message::ScreenChange(change)) => {
+                let added =
+                    change.authenticate(self.config.topic, &mut self.keys, &Links::default())?;
+                if added.waiting.is_empty() {
+                    let edit = question.on_answer(&change.dropped, added.verified)?;
+                    self.store_with_screen(*conclusion, Some(edit));
+                } else {
+                    self.channel.send(successors::request(&added.waiting), now);
+                    self.state = State::AwaitingScreenSuccessors(question, change, conclusion);
+                }
+                Ok(())
+            }
+            (
+                State::AwaitingScreenSuccessors(question, change, conclusion),
+                Message::Entries(headers),
+            ) => {
+                let links = Links::of(headers, self.config.topic)?;
+                let added = change.authenticate(self.config.topic, &mut self.keys, &links)?;
+                let edit = question.on_answer(&change.dropped, added.verified)?;
+                self.store_with_screen(*conclusion, Some(edit));
                 Ok(())
             }
             (_, other) => Err(Fault::unexpected(other.name(), "refreshing a cache")),
@@ -425,15 +442,13 @@ impl RefreshClient {
                 self.channel.send(Message::Screen(request), now);
                 self.state = State::AwaitingScreen(question, conclusion);
             }
-            Step::Store(edit) => {
-                conclusion.refreshed.screen = edit;
-                self.store(*conclusion);
-            }
+            Step::Store(edit) => self.store_with_screen(*conclusion, edit),
         }
         Ok(())
     }
 
-    fn store(&mut self, conclusion: Conclusion) {
+    fn store_with_screen(&mut self, mut conclusion: Conclusion, screen: Option<ScreenEdit>) {
+        conclusion.refreshed.screen = screen;
         self.channel
             .push(SessionOutput::Refreshed(Box::new(conclusion.refreshed)));
         self.state = State::Storing(Box::new(conclusion.marker), conclusion.matched);

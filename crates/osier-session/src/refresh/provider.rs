@@ -84,6 +84,8 @@ impl RefreshProvider {
             }
             (State::Listening, Message::Screen(request)) if !self.has_sent_screen => {
                 self.has_sent_screen = true;
+                // The screen's entries may need successors of their own.
+                self.has_sent_successors = false;
                 let view = self.config.source.view(self.config.topic)?;
                 let change = screen::answer(&*view, &request, self.config.client)?;
                 self.channel.send(Message::ScreenChange(change), now);

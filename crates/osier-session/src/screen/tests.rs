@@ -12,6 +12,7 @@ use super::*;
 use crate::{
     fault::Violation,
     limit::{SCREEN_BYTES_MAX, SCREEN_VIEWS_MAX},
+    successors::Links,
     testing::MemorySource,
 };
 
@@ -154,7 +155,9 @@ fn a_request_or_an_answer_beyond_the_limits_is_a_violation() {
             Violation::TooManyEntries,
         ),
     ] {
-        let result = question(Vec::new()).on_answer(change, topic(), &mut KeyCache::new());
+        let result = change
+            .authenticate(topic(), &mut KeyCache::new(), &Links::default())
+            .and_then(|added| question(Vec::new()).on_answer(&change.dropped, added.verified));
         assert_eq!(result, Err(violation.into()));
     }
 }

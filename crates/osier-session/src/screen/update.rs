@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use osier_core::{
-    Entry, KeyCache, Label, NodeId, SetSum, SubjectId, Timestamp, TopicId, Verified, authenticate,
-    encode_canonical,
+    Authenticity, Entry, KeyCache, Label, NodeId, SetSum, SubjectId, Timestamp, TopicId, Verified,
+    authenticate, encode_canonical,
 };
 use osier_view::{Mark, ScreenEdit, ScreenPart, View, ViewError, is_message};
 
@@ -17,6 +17,7 @@ use crate::{
     intake::Intake,
     limit::{PLACEHOLDER_BYTES_MAX, SCREEN_MESSAGES_MAX, SCREEN_VIEWS_MAX},
     refresh::Digest,
+    successors::Links,
     value::{Labelled, ValueQuery, ValueSet},
 };
 
@@ -120,21 +121,33 @@ impl ScreenGoal {
     }
 }
 
-impl Question {
-    pub(crate) fn on_answer(
-        self,
-        change: ScreenChange,
+impl ScreenChange {
+    pub(crate) fn authenticate(
+        &self,
         topic: TopicId,
         keys: &mut KeyCache,
+        links: &Links,
+    ) -> Result<Authenticity, Fault> {
+        if self.added.is_empty() {
+            return Ok(Authenticity::default());
+        }
+        let parsed = Intake::new(topic, None).parse(self.added.clone())?;
+        Ok(authenticate(parsed, keys, &|hash, author| {
+            links.contains(hash, author)
+        }))
+    }
+}
+
+impl Question {
+    /// Applies a [`ScreenChange`], of whose entries `added` are the authentic ones.
+    pub(crate) fn on_answer(
+        self,
+        dropped: &[usize],
+        added: Vec<Verified<Entry>>,
     ) -> Result<ScreenEdit, Fault> {
         let is_held = |place: &usize| *place < self.held.len();
-        if !change.dropped.is_sorted() || !change.dropped.iter().all(is_held) {
+        if !dropped.is_sorted() || !dropped.iter().all(is_held) {
             return Err(Violation::RefreshForm.into());
-        }
-        let mut added = Vec::new();
-        if !change.added.is_empty() {
-            let parsed = Intake::new(topic, None).parse(change.added)?;
-            added = authenticate(parsed, keys, &|_, _| false).verified;
         }
         if !added
             .iter()
@@ -144,7 +157,7 @@ impl Question {
         }
         let mut chosen = added;
         for (place, entry) in self.held.iter().enumerate() {
-            if change.dropped.binary_search(&place).is_err() {
+            if dropped.binary_search(&place).is_err() {
                 chosen.push(entry.clone());
             }
         }
