@@ -17,6 +17,27 @@ const OUTAGES_MS = [1000, 8000, 25_000];
 /** A process that was frozen looks for that every two seconds. */
 const WAKING_MS = 4000;
 
+/** After an outage, iroh waits up to 32 s before it tries that relay again. A dial takes 5 s more. */
+const RECONNECT_MS = 40_000;
+
+/**
+ * Repeats a change of the laptop, which may be proven by the second archive before it reaches the server's relay again.
+ * @template T
+ * @param {() => Promise<T>} change
+ * @returns {Promise<T>}
+ */
+async function onceInReach(change) {
+  const end = Date.now() + RECONNECT_MS;
+  for (;;) {
+    try {
+      return await change();
+    } catch (error) {
+      if (error.code !== "sequencer_unreachable" || Date.now() > end) throw error;
+      await sleep(1000);
+    }
+  }
+}
+
 /** @param {Day} day */
 function outage({ community }) {
   return sleep(community.pick(OUTAGES_MS));
@@ -98,13 +119,13 @@ export const MISHAPS = {
     const { community } = day;
     const space = await community.laptop.node.space("club");
     const phone = await new NativeMember("phone").start("127.0.0.1:0");
-    await community.admit(phone, "light", await space.deviceLink());
+    await community.admit(phone, "light", await onceInReach(() => space.deviceLink()));
     await day.alone(() => community.act(phone));
     await outage(day);
     await day.alone(async () => {
       community.members.splice(community.members.indexOf(phone), 1);
       await phone.close();
-      await space.keepDevices([]);
+      await onceInReach(() => space.keepDevices([]));
       community.oracle.removed.set(phone.id, Date.now());
     });
     return phone.name;
