@@ -59,6 +59,13 @@ impl Ledger {
         self.note(Change::Standing);
     }
 
+    /// For a restored store. The one that it replaces may have gone unseen, and be known to nobody. Others would then
+    /// take the departures of still earlier stores for the whole account of this node (`POL-205`).
+    pub fn forget_own_departures(&mut self) {
+        self.stores.forget_departures(self.own.node());
+        self.note(Change::Standing);
+    }
+
     /// Whether another store of this node lists the present one, and so has replaced it. The present
     /// one is then a copy that was put back.
     pub fn is_store_replaced(&self) -> bool {

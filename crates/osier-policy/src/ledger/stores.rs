@@ -100,6 +100,15 @@ impl Stores {
         }
     }
 
+    /// Waits again for the stores of a node that were seen to go away.
+    pub(super) fn forget_departures(&mut self, node: NodeId) {
+        for (_, store) in self.0.range_mut(keys_of(node)) {
+            if store.presence == Presence::Left {
+                store.presence = Presence::Unknown;
+            }
+        }
+    }
+
     /// Stops waiting for the stores that `is_meant` selects.
     pub(super) fn end(&mut self, presence: &Presence, is_meant: impl Fn(&Store) -> bool) {
         for store in self.0.values_mut().filter(|store| is_meant(store)) {

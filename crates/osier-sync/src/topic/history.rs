@@ -102,7 +102,10 @@ impl History {
         };
         let store = setup.notes.restored_id.unwrap_or(setup.point.store);
         let stored = stored.flatten().unwrap_or_else(|| StoredLedger::new(store));
-        let ledger = stored.open(setup.notes.runs, me, run, now.wall);
+        let mut ledger = stored.open(setup.notes.runs, me, run, now.wall);
+        if setup.notes.has_lost_entries {
+            ledger.forget_own_departures();
+        }
 
         let mut history = Self {
             run: Run::new(ledger.sequence(), now.wall),

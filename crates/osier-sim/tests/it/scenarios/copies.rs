@@ -320,6 +320,42 @@ fn a_second_rollback_to_a_copy_that_was_never_complete_raises_no_alarm() {
     }
 }
 
+/// `POL-205`: the second archive is off meanwhile, and knows only the store from before the rollback.
+#[test]
+fn a_restore_does_not_hide_behind_an_earlier_rollback() {
+    let specs = vec![
+        NodeSpec::archive().trusting(1, 100, Role::Archive),
+        NodeSpec::archive(),
+        NodeSpec::peer(),
+    ];
+    let mut world = joined_through(&[0, 1], specs);
+    start_all(&mut world);
+    world.publish(0, 0, 3);
+    world.run_for(20 * SEC);
+    world.act(&Action::BackUp { node: 0 });
+    world.stop(1);
+    world.run_for(20 * SEC);
+    world.publish(0, 0, 3);
+    world.run_for(10 * SEC);
+    world.stop(0);
+    world.roll_back(0);
+    world.start(0);
+    world.run_for(30 * SEC);
+    world.stop(2);
+    world.stop(0);
+    world.act(&Action::BackUp { node: 0 });
+    world.start(0);
+    world.publish(0, 0, 3);
+    world.run_for(10 * SEC);
+    world.stop(0);
+    world.restore(0);
+    world.start(0);
+    world.start(1);
+    world.run_for(60 * SEC);
+    no_violation(&world);
+    assert_eq!(phase(&world, 1), Some(TopicPhase::Failed));
+}
+
 /// `POL-207`: the member's last session ended while the second archive was still trusted.
 #[test]
 fn an_archive_that_has_lost_trust_is_not_away() {
