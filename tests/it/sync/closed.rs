@@ -320,3 +320,21 @@ fn the_status_says_that_an_absent_archive_is_the_server() {
     drop(server.stop());
     wait_until("the status names the remedy", names_remedy);
 }
+
+#[test]
+fn an_archive_that_could_not_be_added_says_so_and_is_added_later() {
+    let Club { server, owner } = Club::found();
+    let second = Node::start();
+    let addition = ["space", "add-archive", "club", &token_of(&second)];
+    let server = server.stop();
+    fails(&owner.data(), &addition);
+    let names_remedy = || second.ok(&["status"]).contains("have the owner repeat it");
+    wait_until("the status names the remedy", names_remedy);
+
+    let _server = Node::start_in(server);
+    wait_until("the server takes the change", || {
+        run(&owner.data(), &addition).status.success()
+    });
+    wait_until("the archive has the history", || has(&second, "first"));
+    assert!(!names_remedy());
+}

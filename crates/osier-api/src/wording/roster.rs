@@ -50,6 +50,15 @@ pub(crate) const fn no_access(access: RosterAccess) -> &'static str {
     }
 }
 
+/// The owner asks the token's node first, and the space's server second. The second step can fail.
+pub(crate) fn hosted_without_roster(space: osier::TopicId) -> String {
+    format!(
+        "This node has taken the space on a server token, and waits for its roster. \
+         If that lasts, the owner's command has failed: have the owner repeat it, or run `osier space leave {}`.",
+        space.short()
+    )
+}
+
 pub(crate) fn loss(before: osier::Timestamp) -> String {
     format!(
         "Messages from before {} may have been lost with a server.",

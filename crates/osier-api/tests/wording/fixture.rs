@@ -10,6 +10,7 @@ pub(crate) fn context() -> osier_api::TopicContext {
     osier_api::TopicContext {
         sequencer: None,
         no_access: None,
+        is_hosted_without_roster: false,
         lost_before: None,
         set_aside: 0,
         undelivered: 0,

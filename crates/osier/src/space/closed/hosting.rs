@@ -9,7 +9,7 @@ use osier_store::SpaceNote;
 use tokio::sync::mpsc;
 
 use crate::{
-    Error, Osier, Result, Space,
+    Error, Osier, Result, Space, Topic,
     light::JoinRole,
     node::{Inner, JoinPlan},
     page::blocking,
@@ -199,6 +199,15 @@ impl Osier {
             }
         }
         Ok(false)
+    }
+}
+
+impl Topic {
+    /// Whether this node has taken the topic's space on a token, and no roster has followed. For the local API's status.
+    #[doc(hidden)]
+    pub fn is_hosted_without_roster(&self) -> Result<bool> {
+        let lacks_roster = self.is_closed() && self.roster_log()?.is_none();
+        Ok(lacks_roster && self.inner.store()?.token_of(self.id())?.is_some())
     }
 }
 
