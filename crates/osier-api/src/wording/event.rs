@@ -112,7 +112,7 @@ impl Display for Synced {
         }
         match self.convergence {
             Convergence::Converged { with: n @ 2.. } => write!(f, ", {n} providers agree")?,
-            Convergence::Diverged => f.write_str(", another provider differs")?,
+            Convergence::Diverged => f.write_str(", providers differed when last asked")?,
             // `Unverified` only means that there was no equal state to compare with.
             Convergence::Converged { .. } | Convergence::Unverified => {}
         }

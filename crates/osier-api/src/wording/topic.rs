@@ -229,7 +229,11 @@ fn synced(context: &TopicContext, state: &TopicState, synced: &Synced) -> Wordin
         ));
     }
     if synced.convergence == Convergence::Diverged {
-        causes.push("Another trusted provider holds a different history.".to_owned());
+        // A write between two sessions looks the same as a real difference (`POL-211`).
+        causes.push(
+            "Trusted providers held different entries when they were last asked, as happens just after a write."
+                .to_owned(),
+        );
     }
     let (badge, brief, headline) = match synced.coverage {
         Coverage::Complete => {
