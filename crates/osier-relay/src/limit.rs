@@ -215,6 +215,9 @@ pub const SUSPENSION_MIN: Duration = Duration::from_millis(osier::internal::SLEE
 pub const SUSPENSION_CHECK_INTERVAL: Duration =
     Duration::from_millis(osier::internal::AWAKE_CHECK_EVERY.as_millis());
 
+/// The operator watches the status for the end of a recovery, so the relay's warnings about it must not linger.
+pub const RECOVERY_CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
 /// Pauses for the gossip rate limit while the parts of one item are sent. Over it: the item is lost.
 pub const PART_RETRIES_MAX: u32 = 50;
 pub const PART_RETRY_DELAY: Duration = Duration::from_millis(10);

@@ -10,7 +10,7 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-use crate::relay::Relay;
+use crate::{limit, relay::Relay};
 
 /// A node that is not ready may get no more events, so it must find out by itself that it has room again.
 const CHECK_EVERY: Duration = Duration::from_secs(2);
@@ -177,7 +177,11 @@ pub(crate) async fn report(relay: Arc<Relay>, mut refusals: watch::Receiver<Opti
             if refused.has_recovered(osier).await || !block_in_place(|| refused.lasts(osier)) {
                 break;
             }
-            sleep(CHECK_EVERY.max(began.elapsed() * REST_PER_CHECK)).await;
+            let pause = match refused.cause {
+                Cause::Recovering => limit::RECOVERY_CHECK_INTERVAL,
+                _ => CHECK_EVERY,
+            };
+            sleep(pause.max(began.elapsed() * REST_PER_CHECK)).await;
         }
         health.succeed();
     }

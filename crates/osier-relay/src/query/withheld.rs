@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::{task::block_in_place, time::sleep};
 
-use crate::{query::topics::Completion, relay::Relay};
+use crate::{limit, query::topics::Completion, relay::Relay};
 
 /// Events arrive by sync, usually right after the node has joined.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
@@ -19,14 +19,17 @@ const PARTIAL: &str = "this node keeps only recent history, so its Nostr relay s
 pub(crate) async fn warn(relay: Arc<Relay>, completion: Arc<Completion>) {
     let health = relay.osier.health("relay", "withheld");
     let gate = &relay.index.db().settings().gate;
+    let mut pause = CHECK_EVERY;
     loop {
-        sleep(CHECK_EVERY).await;
+        sleep(pause).await;
+        pause = CHECK_EVERY;
         // Most light nodes have nothing to do with Nostr, and should not be warned.
         let has_events = || block_in_place(|| relay.index.view()?.has_events()).unwrap_or(true);
         if !gate.lacks_records() || gate.groups().is_none() && !has_events() {
             health.succeed();
         } else if completion.keeps_everything() {
             health.warn(RECOVERING);
+            pause = limit::RECOVERY_CHECK_INTERVAL;
         } else {
             health.warn(PARTIAL);
         }
