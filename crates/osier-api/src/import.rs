@@ -12,6 +12,9 @@ pub struct Imported {
     pub refused: u64,
     /// Only the first refusals are explained.
     pub reasons: Vec<RefusedLine>,
+    /// What the operator should know about the stored events.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]

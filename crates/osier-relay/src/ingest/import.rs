@@ -88,6 +88,8 @@ pub struct Imported {
     pub reasons: Vec<(u64, String)>,
     /// Lines refused because their event is deleted here.
     pub deleted: Vec<u64>,
+    /// Whether it has stored events of groups although groups are off, so that no group's rules guard them.
+    pub has_unhosted_groups: bool,
 }
 
 /// Whether `json` is a Nostr event with a valid id and signature.
@@ -211,6 +213,8 @@ impl Importer {
                 }
             }
             imported.stored += fresh.len() as u64;
+            imported.has_unhosted_groups |= self.index.db().settings().gate.groups().is_none()
+                && fresh.iter().any(groups::is_group_event);
         }
         Ok(imported)
     }

@@ -345,6 +345,24 @@ fn a_group_that_is_imported_at_a_node_with_groups_off_stays_hidden() {
     assert_shows_only(&Node::start_in(plain.stop()), &note);
 }
 
+#[test]
+fn an_import_warns_of_groups_only_while_groups_are_off() {
+    for (groups, warnings) in [("false", 1), ("true", 0)] {
+        let (folder, files) = (Folder::new(), tempfile::tempdir().unwrap());
+        let (file, _) = group_file(files.path());
+        let mut import = osier(&folder.path());
+        import.env("OSIER_RELAY_GROUPS", groups);
+        let imported = import.args(["import", "lobby", &file]).output().unwrap();
+        let notes = String::from_utf8_lossy(&imported.stderr);
+        assert!(imported.status.success(), "{notes}");
+        assert_eq!(
+            notes.matches("relay.groups is off").count(),
+            warnings,
+            "{notes}"
+        );
+    }
+}
+
 /// MOD-204: release 0.2.0 wrote no record that outlives the removal of its key.
 #[test]
 fn the_last_records_of_a_lost_key_go_only_after_a_notice() {

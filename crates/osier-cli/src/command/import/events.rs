@@ -45,6 +45,9 @@ impl<'a> EventWriter<'a> {
                 .post_bytes(&self.path, "application/x-ndjson", &self.batch)?;
         report.stored += imported.stored;
         report.held += imported.held;
+        if let Some(warning) = &imported.warning {
+            report.warn_once(warning);
+        }
         // The node explains only the first refusals of a batch.
         let refused = report.refused + imported.refused;
         for (index, line) in (0..).zip(self.lines.drain(..)) {

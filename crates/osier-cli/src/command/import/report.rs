@@ -31,6 +31,7 @@ pub(super) struct Report {
     pub(super) lines_before: u64,
     left_out: u64,
     first_left_out: Option<String>,
+    has_warned: bool,
 }
 
 impl Report {
@@ -47,11 +48,20 @@ impl Report {
             lines_before: 0,
             left_out: 0,
             first_left_out: None,
+            has_warned: false,
         }
     }
 
     pub(super) fn note(&self, note: impl Display) {
         self.bar.suspend(|| self.out.note(note));
+    }
+
+    /// The node repeats a warning for each batch.
+    pub(super) fn warn_once(&mut self, warning: &str) {
+        if !self.has_warned {
+            self.has_warned = true;
+            self.note(warning);
+        }
     }
 
     pub(super) fn refuse(&mut self, line: u64, why: &str) {

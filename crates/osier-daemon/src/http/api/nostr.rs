@@ -16,6 +16,11 @@ use crate::{
     nostr::{InvalidTransfer, NostrService, api_report, transfer_options},
 };
 
+/// Which of the two holds can change with the next line of the input (`GRP-213`).
+const UNHOSTED_GROUPS: &str = "some of these events belong to groups, and relay.groups is off: unless this relay has had \
+    groups on, it shows them to everybody, also those of private groups, and otherwise to nobody; to guard them, turn relay.groups on \
+    at every node";
+
 /// Verifies Nostr events, one per line, and appends the new ones.
 #[utoipa::path(post, path = "/v1/topics/{t}/nostr", tag = "entries",
     request_body(content = String, content_type = "application/x-ndjson"),
@@ -43,6 +48,9 @@ pub(crate) async fn import(
         reasons: reasons
             .map(|(line, why)| RefusedLine { line, why })
             .collect(),
+        warning: imported
+            .has_unhosted_groups
+            .then(|| UNHOSTED_GROUPS.to_owned()),
     }))
 }
 
