@@ -98,16 +98,25 @@ impl Context {
 
     /// A command for hints, which reaches this node even if the machine has others.
     fn command(&self, words: &str) -> String {
+        if self.is_default_node && self.node_file.is_none() {
+            return format!("`osier {words}`");
+        }
         format!("`osier {words} {}`", self.node_option())
     }
 
     /// A node words its advice without knowing how it was reached. As printed, that could change another node.
-    fn with_note_on_commands(&self, text: &str) -> String {
-        if self.is_default_node || !text.contains("`osier ") {
-            return text.to_owned();
-        }
+    pub(crate) fn note_on_commands(&self, text: &str) -> Option<String> {
         let option = self.node_option();
-        format!("{text}\n\nCommands that are meant for this node need `{option}`.")
+        let mut commands = text.split('`').filter(|code| code.starts_with("osier "));
+        let is_needed = !self.is_default_node && commands.any(|code| !code.ends_with(&option));
+        is_needed.then(|| format!("Commands that are meant for this node need `{option}`."))
+    }
+
+    fn with_note_on_commands(&self, text: &str) -> String {
+        match self.note_on_commands(text) {
+            Some(note) => format!("{text}\n\n{note}"),
+            None => text.to_owned(),
+        }
     }
 
     /// A node that is started without its settings file would listen on other addresses.

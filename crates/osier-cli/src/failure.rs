@@ -14,6 +14,8 @@ pub(crate) struct Failure {
     pub(crate) exit: Exit,
     message: String,
     hint: String,
+    /// A line of its own, after the paragraph.
+    note: Option<String>,
 }
 
 impl Failure {
@@ -23,6 +25,7 @@ impl Failure {
             exit,
             message: message.into(),
             hint: String::new(),
+            note: None,
         }
     }
 
@@ -43,6 +46,12 @@ impl Failure {
     #[must_use]
     pub(crate) fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = hint.into();
+        self
+    }
+
+    #[must_use]
+    pub(crate) fn with_note(mut self, note: Option<String>) -> Self {
+        self.note = note;
         self
     }
 }
@@ -87,7 +96,8 @@ impl From<DaemonError> for Failure {
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&osier_api::paragraph(&self.message, &self.hint))
+        f.write_str(&osier_api::paragraph(&self.message, &self.hint))?;
+        self.note.iter().try_for_each(|note| write!(f, "\n{note}"))
     }
 }
 

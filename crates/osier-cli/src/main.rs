@@ -104,7 +104,10 @@ fn run(out: Output, cli: Cli) -> Result {
     };
     let ended = dispatch(&context, layers, command);
     osier_fs::hand_to_owner(&context.config.data_dir, started);
-    ended
+    ended.map_err(|failure| {
+        let note = context.note_on_commands(&failure.to_string());
+        failure.with_note(note)
+    })
 }
 
 const fn imports_events(command: &Command) -> bool {

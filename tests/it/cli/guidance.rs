@@ -59,6 +59,18 @@ fn an_unknown_variable_is_reported() {
     assert!(!stderr.contains("OSIER_BIN"), "{stderr}");
 }
 
+/// As printed, the command would reach the default node.
+#[test]
+fn advice_says_how_to_reach_the_node_that_it_is_about() {
+    let node = Node::start();
+    let option = format!("--data-dir {}`", arg(&node.data()));
+    let made = node.ok(&["space", "new", "club", "--closed"]);
+    assert!(made.contains(&option), "{made}");
+    let (_, error) = fails(&node.data(), &["archive", "--check"]);
+    assert!(error.contains("`osier archive TOPIC URL`"), "{error}");
+    assert!(error.contains(&option), "{error}");
+}
+
 #[test]
 fn a_watcher_of_a_stopped_node_says_how_to_resume() {
     let node = Node::start();

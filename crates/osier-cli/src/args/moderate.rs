@@ -5,6 +5,8 @@ use clap::{Arg, Args, Subcommand};
 #[derive(Debug, Subcommand)]
 pub(crate) enum ModerateCommand {
     /// Erase events, a group or everything by a key, and refuse them from now on; the text is lost
+    ///
+    /// Removing a key keeps what others have signed, such as replies. Removing a lost relay key keeps the messages of its groups, hidden.
     #[command(mut_args(types(["event", "key", "group"])))]
     Remove(ActionArgs),
     /// Refuse new events of a key or kind, or connections from an address; stored events stay

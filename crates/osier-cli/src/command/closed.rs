@@ -207,10 +207,10 @@ pub(super) fn run(context: &Context, command: ClosedCommand) -> Result {
     {
         context.out.note("a removed device may have the last copy of messages and retractions that were lost with a server; if it has not synced since, and no thief has had it, link it again for that");
     }
-    context.out.print(
-        &roster,
-        one_line(&outcome(&space, &change, &devices, &roster)),
-    )
+    let text = one_line(&outcome(&space, &change, &devices, &roster));
+    context
+        .out
+        .print(&roster, context.with_note_on_commands(&text))
 }
 
 fn about(member: String, action: Action) -> Change {
@@ -331,5 +331,6 @@ fn replace_server(context: &Context, recovery_link: String, token: String) -> Re
     }
     lines.push(format!("A member that does not find it needs `osier space join TICKET`, with the output of `osier space ticket {id}`."));
     lines.extend(notice::of_roster(id, &roster));
-    context.out.print(&space, lines.join("\n"))
+    let text = context.with_note_on_commands(&lines.join("\n"));
+    context.out.print(&space, text)
 }

@@ -38,13 +38,14 @@ pub(crate) fn run(context: &Context, command: ModerateCommand) -> Result {
         ModerateCommand::Follow { node } => ("follow", about_node(node)),
         ModerateCommand::Unfollow { node } => ("clear", about_node(node)),
         ModerateCommand::Reports => return reports(out, &node),
-        ModerateCommand::Ls => return rules(out, &node),
+        ModerateCommand::Ls => return rules(context, &node),
         ModerateCommand::Log => return log(out, &node),
     };
-    act(out, &node, action, args)
+    act(context, &node, action, args)
 }
 
-fn act(out: Output, node: &Client, action: &str, args: ActionArgs) -> Result {
+fn act(context: &Context, node: &Client, action: &str, args: ActionArgs) -> Result {
+    let out = context.out;
     let request = ModerationRequest {
         action: action.to_owned(),
         subject_type: args.subject_type,
@@ -73,7 +74,10 @@ fn act(out: Output, node: &Client, action: &str, args: ActionArgs) -> Result {
     );
     out.print(&done, lines.join("\n"))?;
     if action == "allow" && request.subject_type == "kind" {
-        out.note("only allowed kinds are accepted now; `osier moderate clear kind` undoes this");
+        let undo = context.command("moderate clear kind KIND");
+        out.note(format!(
+            "only allowed kinds are accepted now; {undo} undoes this"
+        ));
     }
     match done
         .topics
@@ -89,7 +93,8 @@ fn act(out: Output, node: &Client, action: &str, args: ActionArgs) -> Result {
     }
 }
 
-fn rules(out: Output, node: &Client) -> Result {
+fn rules(context: &Context, node: &Client) -> Result {
+    let out = context.out;
     let found: ModerationRules = node.get(PATH)?;
     let lines = found.rules.iter().map(|rule| line(out, rule));
     out.print(
@@ -97,9 +102,11 @@ fn rules(out: Output, node: &Client) -> Result {
         join_or(lines, "no rules; `osier moderate log` shows removed events"),
     )?;
     for other in &found.unfollowed {
-        let node = &other.node;
+        let follow = context.command(&format!("moderate follow {}", other.node));
         let records = other.records;
-        out.note(format!("actions of another node that do not apply here: {records}; `osier moderate follow {node}` applies them"));
+        out.note(format!(
+            "actions of another node that do not apply here: {records}; {follow} applies them"
+        ));
     }
     Ok(())
 }

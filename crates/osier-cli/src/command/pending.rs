@@ -141,9 +141,10 @@ pub(super) fn undelivered(context: &Context, topic: &str, discard: bool) -> Resu
 }
 
 pub(super) fn note_leftovers(context: &Context, left: &Left) {
+    let leftovers = context.command("topic leftovers");
     if left.kept_entries > 0 {
         context.out.note(format!(
-            "entries that may exist nowhere else stay on this node until it joins again: {}; `osier topic leftovers` lists them, and --discard erases them",
+            "entries that may exist nowhere else stay on this node until it joins again: {}; {leftovers} lists them, and --discard erases them",
             left.kept_entries
         ));
     }
@@ -151,7 +152,9 @@ pub(super) fn note_leftovers(context: &Context, left: &Left) {
         context.out.note("the space's roster stays on this node until it joins again, since the server may lack some of it");
     }
     if left.kept_recovery_link {
-        context.out.note("your recovery link stays on this node; `osier topic leftovers` prints it, and --discard erases it");
+        context.out.note(format!(
+            "your recovery link stays on this node; {leftovers} prints it, and --discard erases it"
+        ));
     }
 }
 

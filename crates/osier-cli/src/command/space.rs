@@ -138,9 +138,9 @@ fn new_closed(context: &Context, name: String, server: Option<String>) -> Result
     let node = context.connect_running()?;
     let space: Space = node.post_slow("/v1/spaces", &request)?;
     let text = format!(
-        "made closed space {}; `osier space invite {}` prints a link for a new member",
+        "made closed space {}; {} prints a link for a new member",
         title(&space),
-        space.id.short()
+        context.command(&format!("space invite {}", space.id.short()))
     );
     context.out.print(&space, text)?;
     closed::advise_saving(context, &node, &space);
@@ -250,9 +250,10 @@ fn leave(context: &Context, space: &str, delete_history: bool) -> Result {
     if left.kept_entries == 0
         && earlier.is_ok_and(|listed| listed.leftovers.iter().any(|kept| kept.entries > 0))
     {
-        context.out.note(
-            "what an earlier leave has kept stays on this node; `osier topic leftovers` lists it",
-        );
+        let leftovers = context.command("topic leftovers");
+        context.out.note(format!(
+            "what an earlier leave has kept stays on this node; {leftovers} lists it"
+        ));
     }
     let name = one_line(&left.name);
     let text = format!(

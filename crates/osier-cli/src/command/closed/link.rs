@@ -86,8 +86,8 @@ pub(crate) fn advise_saving(context: &Context, node: &Client, space: &Space) {
         .is_ok()
     {
         context.out.note(format!(
-            "save your recovery link now: `osier space recovery-link {}` prints it. It is your only way back if you lose all your devices",
-            space.id.short()
+            "save your recovery link now: {} prints it. It is your only way back if you lose all your devices",
+            context.command(&format!("space recovery-link {}", space.id.short()))
         ));
     }
 }

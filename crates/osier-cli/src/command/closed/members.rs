@@ -13,12 +13,13 @@ use crate::{
 pub(super) fn run(context: &Context, space: &str, follow: bool) -> Result {
     let out = context.out;
     let path = space::path(space) + "/roster";
+    let describe = |roster: &Roster| context.with_note_on_commands(&render(out, space, roster));
     if !follow {
         let roster: Roster = context.connect()?.get(&path)?;
-        return out.print(&roster, render(out, space, &roster));
+        return out.print(&roster, describe(&roster));
     }
     let handle = |roster: Roster| {
-        out.print(&roster, render(out, space, &roster) + "\n")?;
+        out.print(&roster, describe(&roster) + "\n")?;
         Ok(false)
     };
     watch::follow(context, &(path + "/events"), |_| None, handle)

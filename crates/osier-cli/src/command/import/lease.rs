@@ -98,7 +98,8 @@ impl<'a> Lease<'a> {
         if self.first.is_none() {
             let _ = self.end(node);
         } else if self.announce(node).is_ok() {
-            self.context.out.note("the relay sends no `finish` until this import is repeated or given up; see `osier status`");
+            let status = self.context.command("status");
+            self.context.out.note(format!("the relay sends no `finish` until this import is repeated or given up; see {status}"));
         }
     }
 
