@@ -351,9 +351,19 @@ fn cancel_slower_sessions(
             .buckets
             .cancel_reads(base, &completion.history, cx);
     }
+    let senders_session = base.peers.get(&sender).and_then(Peer::session);
+    let senders_start = senders_session.map(OutboundSession::opened);
     let slower = base.peers.matching(|node, peer| {
-        let is_cancellable =
-            |session: &OutboundSession| !session.verifies() && !session.waits_for_disk();
+        // A refresh stores nothing before its end. On a link where each round trip counts as slow, later ones would
+        // cancel it for ever.
+        let is_earlier_refresh = |session: &OutboundSession| {
+            base.mode.light().is_some()
+                && peer.is_answering()
+                && Some(session.opened()) <= senders_start
+        };
+        let is_cancellable = |session: &OutboundSession| {
+            !session.verifies() && !session.waits_for_disk() && !is_earlier_refresh(session)
+        };
         let is_slow = !peer.is_answering() || peer.outcome().is_slow(cx.now);
         peer.session().is_some_and(is_cancellable) && is_slow && base.authority.trusts(node)
     });

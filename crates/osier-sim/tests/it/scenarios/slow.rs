@@ -5,7 +5,7 @@ use osier_sim::{Knobs, Lie, MS, NodeSpec, SEC};
 use osier_status::{DegradedReason, SyncEvent};
 
 use super::support::{
-    alone_with_liar, entries, has_emitted, no_violation, reaches, start_all, tuned,
+    alone_with_liar, entries, has_emitted, made, no_violation, reaches, start_all, tuned,
 };
 
 /// A silent provider is reported and abandoned after five seconds.
@@ -160,5 +160,44 @@ fn a_long_transfer_releases_its_snapshots() {
             }
             _ => {}
         }
+    }
+}
+
+/// `POL-218`: each round trip looks like a pause, so the next archive is asked before a refresh can end. That takes three
+/// of them, because the archives lack what the light node has had from a member.
+#[test]
+fn refreshes_over_a_long_link_do_not_cancel_each_other() {
+    for delay_ms in [600, 800] {
+        let second = |spec: NodeSpec| spec.trusting(1, 100, Role::Archive);
+        let specs = vec![
+            second(NodeSpec::archive()),
+            NodeSpec::archive(),
+            second(NodeSpec::light(100)).trusting(3, 200, Role::Peer),
+            NodeSpec::peer(),
+        ];
+        let mut world = made(specs, &[0, 1, 3], |knobs| (knobs.delay_ms, knobs.bandwidth_kib) = (delay_ms, 64));
+        start_all(&mut world);
+        world.publish(3, 0, 3);
+        reaches(&mut world, 2, 3, 60 * SEC);
+        world.run_for(20 * SEC);
+        world.partition(&[2, 3], &[0, 1]);
+        world.run_for(30 * SEC);
+        world.publish(3, 0, 3);
+        world.publish(0, 0, 3);
+        world.run_for(20 * SEC);
+        assert_eq!(entries(&world, 2), 6);
+        world.stop(3);
+        world.stop(2);
+        world.reconnect(&[2, 3], &[0, 1]);
+        let restart = world.now();
+        world.start(2);
+        reaches(&mut world, 2, 9, 60 * SEC);
+        let mut events = world.events(2, 0);
+        events.retain(|(at, _)| *at > restart);
+        let first_end = events.into_iter().find_map(|(_, event)| match event {
+            SyncEvent::SyncEnded { outcome, .. } => Some(outcome.to_string()),
+            _ => None,
+        });
+        assert_eq!(first_end.as_deref(), Some("drained"), "{delay_ms} ms");
     }
 }
