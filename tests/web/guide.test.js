@@ -111,6 +111,20 @@ async function send(page, text) {
 }
 
 /**
+ * Submits each line in one task, as somebody does who types faster than the disk writes.
+ * @param {Page} page
+ * @param {string[]} lines
+ */
+async function sendAtOnce(page, lines) {
+  await page.getByLabel("Message").evaluate((/** @type {HTMLInputElement} */ input, lines) => {
+    for (const line of lines) {
+      input.value += line;
+      input.form?.requestSubmit();
+    }
+  }, lines);
+}
+
+/**
  * @param {Page} page
  * @param {string[]} expected Each row, with the label of its button.
  */
@@ -222,4 +236,8 @@ test("the guide to a community", LIMIT, async (t) => {
   await untilRows(owner, [`${hello} Edit`, reply, "guest: anybody?"]);
   await untilRows(guest, [hello, `${reply} Edit`, "guest: anybody? Edit"]);
   await untilProven(guest);
+
+  // Fast typing neither loses nor repeats text. The empty line is a second press of Enter.
+  await sendAtOnce(guest, ["one", "", "two"]);
+  await untilRows(owner, [`${hello} Edit`, reply, "guest: anybody?", "guest: one", "guest: two"]);
 });
