@@ -330,6 +330,7 @@ fn an_archive_that_could_not_be_added_says_so_and_is_added_later() {
     fails(&owner.data(), &addition);
     let names_remedy = || second.ok(&["status"]).contains("have the owner repeat it");
     wait_until("the status names the remedy", names_remedy);
+    assert!(!second.ok(&["status"]).contains("with a link"));
 
     let _server = Node::start_in(server);
     wait_until("the server takes the change", || {

@@ -308,6 +308,9 @@ fn waiting(context: &TopicContext, state: &TopicState) -> Wording {
         None => "the next attempt to sync".to_owned(),
     };
     let first = state.waiting.first().and_then(|node| find(state, *node));
+    if first.is_some_and(|provider| !provider.trusted) {
+        causes.push("Any node of the topic may have entries that this one lacks.".to_owned());
+    }
     let first = first.map_or_else(|| awaited.clone(), |provider| report(state, provider));
     let mut headline = match state.waiting.len() {
         0 | 1 => format!("Waiting for {first}."),
@@ -372,8 +375,11 @@ fn failure_causes(context: &TopicContext, state: &TopicState) -> Vec<String> {
     causes.extend(bucket_problem(state));
     let mut providers = providers_by_blame(state, step).into_iter();
     causes.push(match (step, providers.next()) {
-        (Some(NextStep::ReachMembers(_)), _) => {
+        (Some(NextStep::ReachMembers(_)), _) if context.detail.is_recovering => {
             "Other nodes may hold entries that this one has lost.".to_owned()
+        }
+        (Some(NextStep::ReachMembers(_)), _) => {
+            "Other nodes may hold entries that an archive has lost.".to_owned()
         }
         (Some(NextStep::RepairBucket), _) => "This node cannot read its bucket.".to_owned(),
         (Some(NextStep::DeclareComplete), first)

@@ -69,6 +69,9 @@ fn act(context: &Context, node: &Client, action: &str, args: ActionArgs) -> Resu
                 format!("shared in topic {ids}, for the nodes that follow this one")
             }
             Some(ids) => format!("written to topic {ids}; other nodes get it once this one runs"),
+            None if action == "follow" => {
+                "that node's removals and bans now apply here too".to_owned()
+            }
             None => "applies to this node only".to_owned(),
         },
     );

@@ -104,7 +104,11 @@ fn restore_backup(context: &Context, file: &Path, replace: bool) -> Result {
     }
     let restored = progress::during(out, "restore", || home.restore(file, replace))?;
     if let Some(before) = &restored.before {
-        out.note(format!("the old store is kept as {}", before.display()));
+        out.note(format!(
+            "the old store is kept as {}. It has the only copy of whatever this node took while the others were off; \
+             if that is missing later, restore this file before you write or declare",
+            before.display()
+        ));
     }
     if !home.is_initialised() {
         out.note(format!(

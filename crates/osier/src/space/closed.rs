@@ -69,9 +69,15 @@ impl Space {
 
     fn log(&self) -> Result<Arc<Log>> {
         self.require_closed()?;
-        let why = "this node has no roster of the space yet; join it with a link";
-        let log = self.control.roster_log()?;
-        log.ok_or_else(|| refused(RosterError::NotPermitted(why.to_owned())))
+        if let Some(log) = self.control.roster_log()? {
+            return Ok(log);
+        }
+        let why = if self.control.is_hosted_without_roster()? {
+            "this node has no roster of the space yet; it comes once the owner's command succeeds"
+        } else {
+            "this node has no roster of the space yet; join it with a link"
+        };
+        Err(refused(RosterError::NotPermitted(why.to_owned())))
     }
 
     fn require_closed(&self) -> Result<()> {

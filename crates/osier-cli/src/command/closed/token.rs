@@ -25,7 +25,7 @@ pub(super) fn issue(
         .as_ref()
         .map_or_default(|id| format!(" {}", id.short()));
     context.out.note(format!(
-        "made token{id}, for `osier space new NAME --closed --server TOKEN`:"
+        "made token{id}, for the owner's `osier space new NAME --closed --server TOKEN`, `add-archive` or `move`:"
     ));
     context.out.print(&token, &token.token)
 }

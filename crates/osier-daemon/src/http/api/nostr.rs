@@ -16,10 +16,10 @@ use crate::{
     nostr::{InvalidTransfer, NostrService, api_report, transfer_options},
 };
 
-/// Which of the two holds can change with the next line of the input (`GRP-213`).
-const UNHOSTED_GROUPS: &str = "some of these events belong to groups, and relay.groups is off: unless this relay has had \
-    groups on, it shows them to everybody, also those of private groups, and otherwise to nobody; to guard them, turn relay.groups on \
-    at every node";
+/// A record of a group, also a later line of the input, has them hidden instead (`GRP-213`).
+const UNHOSTED_GROUPS: &str = "some of these events belong to groups, and relay.groups is off, so everybody may be able to \
+    read them, also those of private groups. Turn relay.groups on at every node, give all the same relay.key, and restart them; \
+    then see \"Moving a group here\" in docs/guide/groups.md";
 
 /// Verifies Nostr events, one per line, and appends the new ones.
 #[utoipa::path(post, path = "/v1/topics/{t}/nostr", tag = "entries",

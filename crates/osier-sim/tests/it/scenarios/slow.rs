@@ -175,7 +175,9 @@ fn refreshes_over_a_long_link_do_not_cancel_each_other() {
             second(NodeSpec::light(100)).trusting(3, 200, Role::Peer),
             NodeSpec::peer(),
         ];
-        let mut world = made(specs, &[0, 1, 3], |knobs| (knobs.delay_ms, knobs.bandwidth_kib) = (delay_ms, 64));
+        let mut world = made(specs, &[0, 1, 3], |knobs| {
+            (knobs.delay_ms, knobs.bandwidth_kib) = (delay_ms, 64)
+        });
         start_all(&mut world);
         world.publish(3, 0, 3);
         reaches(&mut world, 2, 3, 60 * SEC);
