@@ -196,10 +196,16 @@ fn refreshes_over_a_long_link_do_not_cancel_each_other() {
         reaches(&mut world, 2, 9, 60 * SEC);
         let mut events = world.events(2, 0);
         events.retain(|(at, _)| *at > restart);
-        let first_end = events.into_iter().find_map(|(_, event)| match event {
-            SyncEvent::SyncEnded { outcome, .. } => Some(outcome.to_string()),
+        let first = events.iter().find_map(|(_, event)| match event {
+            SyncEvent::SyncStarted { session, .. } => Some(session),
             _ => None,
         });
-        assert_eq!(first_end.as_deref(), Some("drained"), "{delay_ms} ms");
+        let end = events.iter().find_map(|(_, event)| match event {
+            SyncEvent::SyncEnded {
+                session, outcome, ..
+            } if Some(session) == first => Some(outcome.to_string()),
+            _ => None,
+        });
+        assert_eq!(end.as_deref(), Some("drained"), "{delay_ms} ms");
     }
 }
