@@ -96,8 +96,8 @@ pub struct TopicContext {
     pub sequencer: Option<NodeId>,
     /// Present if a closed space keeps the topic from this node.
     pub no_access: Option<osier::internal::RosterAccess>,
-    /// Whether a server token was used for the topic's space, and its roster has not come.
-    pub is_hosted_without_roster: bool,
+    /// The topic's space, if a server token has brought it and its roster has not followed.
+    pub space_without_roster: Option<TopicId>,
     pub lost_before: Option<osier::Timestamp>,
     /// The entries of removed devices that wait for an admin.
     pub set_aside: u64,
@@ -145,8 +145,9 @@ impl TopicContext {
             set_aside: access.map_or(0, |access| access.set_aside),
             undelivered: 0,
             no_access: access.filter(|access| access.is_barred),
-            is_hosted_without_roster: access.is_none()
-                && topic.is_hosted_without_roster().unwrap_or(false),
+            space_without_roster: topic
+                .closed_space_id()
+                .filter(|_| access.is_none() && topic.is_hosted_without_roster().unwrap_or(false)),
         }
     }
 

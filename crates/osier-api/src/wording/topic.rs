@@ -112,8 +112,8 @@ fn details(
     if let Some(access) = context.no_access {
         return super::roster::no_access(access).to_owned();
     }
-    if context.is_hosted_without_roster {
-        return super::roster::hosted_without_roster(context.topic);
+    if let Some(space) = context.space_without_roster {
+        return super::roster::hosted_without_roster(space);
     }
     if context.detail.is_recovering {
         headline = format!(

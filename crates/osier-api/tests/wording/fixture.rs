@@ -10,7 +10,7 @@ pub(crate) fn context() -> osier_api::TopicContext {
     osier_api::TopicContext {
         sequencer: None,
         no_access: None,
-        is_hosted_without_roster: false,
+        space_without_roster: None,
         lost_before: None,
         set_aside: 0,
         undelivered: 0,
