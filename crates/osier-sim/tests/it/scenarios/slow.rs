@@ -176,7 +176,7 @@ fn refreshes_over_a_long_link_do_not_cancel_each_other() {
             NodeSpec::peer(),
         ];
         let mut world = made(specs, &[0, 1, 3], |knobs| {
-            (knobs.delay_ms, knobs.bandwidth_kib) = (delay_ms, 64)
+            (knobs.delay_ms, knobs.bandwidth_kib) = (delay_ms, 64);
         });
         start_all(&mut world);
         world.publish(3, 0, 3);
