@@ -20,6 +20,8 @@ const SMALL_FILE_BYTES_MAX: u64 = 64 * 1024;
 /// The permission bits of users outside a file's group.
 const OTHERS: u32 = 0o007;
 
+const REPLACED_STORE_PREFIX: &str = "store.redb.before-restore-";
+
 /// What a node or its daemon replaces or deletes in the data directory, whatever it finds there.
 const OVERWRITTEN: [&str; 7] = [
     "p2p.port",
@@ -93,6 +95,22 @@ impl Home {
         self.key_path().exists() || self.public_key_path().exists()
     }
 
+    /// The stores that restores have replaced, without their write-ahead logs. For the command line's advice.
+    #[doc(hidden)]
+    pub fn replaced_stores(&self) -> Vec<PathBuf> {
+        let mut stores = Vec::new();
+        for file in fs::read_dir(&self.dir).into_iter().flatten().flatten() {
+            let name = file.file_name();
+            let name = name.to_string_lossy();
+            let number = name.strip_prefix(REPLACED_STORE_PREFIX);
+            if number.is_some_and(|number| number.parse::<u32>().is_ok()) {
+                stores.push(file.path());
+            }
+        }
+        stores.sort();
+        stores
+    }
+
     /// Whether a node may destroy a file that is put at `path`, which need not exist.
     pub(crate) fn overwrites(&self, path: &Path) -> bool {
         let is_overwritten = || {
@@ -100,9 +118,7 @@ impl Home {
             let path = path.parent()?.canonicalize().ok()?.join(path.file_name()?);
             let inside = path.strip_prefix(self.dir.canonicalize().ok()?).ok()?;
             // A restore keeps the old store's write-ahead log beside that store.
-            let is_kept_log = inside
-                .to_string_lossy()
-                .starts_with("store.redb.before-restore-")
+            let is_kept_log = inside.to_string_lossy().starts_with(REPLACED_STORE_PREFIX)
                 && inside.extension() == Some("wal".as_ref());
             Some(is_kept_log || OVERWRITTEN.iter().any(|name| inside.starts_with(name)))
         };

@@ -9,7 +9,7 @@ use std::{
 use crate::support::{
     fails, json,
     node::{Folder, Node, arg, is_complete, lines},
-    ok, osier,
+    ok, osier, run, wait_until,
 };
 
 #[test]
@@ -254,6 +254,29 @@ fn a_backup_is_refused_where_the_node_would_overwrite_it() {
         assert!(error.contains("would overwrite"), "{error}");
     }
     ok(&data, &["backup", &arg(&data.join("store.redb.backup"))]);
+}
+
+#[test]
+fn advice_to_declare_names_the_store_from_before_the_restore() {
+    let (folder, files) = (Folder::new(), tempfile::tempdir().unwrap());
+    let (data, backup) = (folder.path(), arg(&files.path().join("backup")));
+    ok(&data, &["topic", "new", "diary"]);
+    ok(&data, &["backup", &backup]);
+    ok(&data, &["publish", "diary", "only here"]);
+    ok(&data, &["restore", &backup, "--replace"]);
+    let kept = arg(&data.join("store.redb.before-restore-1"));
+    let node = Node::start_in(folder);
+    for status in [&["status"][..], &["status", "diary"]] {
+        wait_until("the status names the old store", || {
+            String::from_utf8_lossy(&run(&data, status).stderr).contains(&kept)
+        });
+    }
+    let (_, prompt) = fails(&data, &["topic", "declare-complete", "diary"]);
+    assert!(prompt.contains(&kept), "{prompt}");
+
+    let _folder = node.stop();
+    ok(&data, &["restore", &kept, "--replace"]);
+    assert!(ok(&data, &["log", "diary"]).contains("only here"));
 }
 
 #[test]

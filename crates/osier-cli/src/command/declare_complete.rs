@@ -18,6 +18,9 @@ use crate::{
 pub(super) fn run(context: &Context, name: Option<&str>, yes: bool) -> Result {
     let node = context.connect()?;
     let out = context.out;
+    if !yes {
+        super::store::advise_replaced_stores(context);
+    }
     let Some(name) = name else {
         return several::all(context, &node, yes);
     };

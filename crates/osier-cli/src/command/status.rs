@@ -77,7 +77,11 @@ pub(crate) fn run(context: &Context, topic: Option<&str>) -> Result {
     out.print(
         &json,
         context.with_note_on_commands(&paragraphs.join("\n\n")),
-    )
+    )?;
+    if topics.iter().any(needs_declaration) {
+        super::store::advise_replaced_stores(context);
+    }
+    Ok(())
 }
 
 /// One status for all topics that only a declaration can complete, if there are several.
@@ -221,7 +225,11 @@ pub(super) fn show_topic(context: &Context, topic: &Topic) -> Result {
         .map(|(label, value)| format!("{label:<8} {value}\n"))
         .collect();
     let text = lines.concat() + "\n" + &provider_table(out, topic);
-    out.print(topic, context.with_note_on_commands(text.trim_end()))
+    out.print(topic, context.with_note_on_commands(text.trim_end()))?;
+    if needs_declaration(topic) {
+        super::store::advise_replaced_stores(context);
+    }
+    Ok(())
 }
 
 /// A store that has dropped nothing may still lack entries, so its coverage alone says too much.

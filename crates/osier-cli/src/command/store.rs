@@ -10,7 +10,7 @@ use super::{Context, archive};
 use crate::{
     exit::Exit,
     failure::{Failure, Result},
-    progress,
+    progress, text,
 };
 
 pub(crate) fn check(context: &Context) -> Result {
@@ -124,6 +124,18 @@ fn restore_backup(context: &Context, file: &Path, replace: bool) -> Result {
     let json = json!({ "bytes": restored.bytes, "store": store, "before": restored.before });
     let text = format!("restored {} bytes to {}", restored.bytes, store.display());
     out.print(&json, text)
+}
+
+/// Comes before a declaration, after which a write can fork what the replaced store has.
+pub(super) fn advise_replaced_stores(context: &Context) {
+    let stores = context.home().replaced_stores();
+    if let Some(names) = text::list(stores.iter().map(|store| store.display())) {
+        context.out.note(format!(
+            "a store from before a restore may have entries that no other node has: {names}. Before you declare, stop the \
+             node and put it back with {}, unless it is damaged or you have done so",
+            context.command("restore FILE --replace")
+        ));
+    }
 }
 
 /// What follows a restore that may have lost entries.
