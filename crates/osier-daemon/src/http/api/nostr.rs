@@ -18,7 +18,7 @@ use crate::{
 
 /// A record of a group, also a later line of the input, has them hidden instead (`GRP-213`).
 const UNHOSTED_GROUPS: &str = "some of these events belong to groups, and relay.groups is off, so everybody may be able to \
-    read them, also those of private groups. Turn relay.groups on at every node, give all the same relay.key, and restart them; \
+    read them, also those of private groups. Restart this node with relay.groups on, copy its relay.key to the others, and do the same there; \
     then see \"Moving a group here\" in docs/guide/groups.md";
 
 /// Verifies Nostr events, one per line, and appends the new ones.
