@@ -36,6 +36,12 @@ async function join(page, link) {
   await page.keyboard.press("Enter");
 }
 
+/** A newcomer's first write can arrive seconds after its second, and the page looks only once. */
+function untilNameArrives(node, topic) {
+  const names = async () => (await node.api("GET", `${topic}/values?subject=profile`)).values;
+  return until("the name has arrived", async () => (await names()).length === 1);
+}
+
 const controls = (page) => page.locator("#roster").getByRole("button").allTextContents();
 
 test("an owner invites a person, changes their role, and removes them", async (t) => {
@@ -100,6 +106,7 @@ test("an admin knows a spammer by its name and its words, and deletes those", as
   await guest.api("POST", `${general}/entries`, { entries: ["buy now"] });
   const texts = async () => (await owner.api("GET", `${general}/messages`)).messages.length;
   await until("the spam has arrived", async () => (await texts()) === 1);
+  await untilNameArrives(owner, general);
 
   const page = await logIn(t, browser, owner, PHONE);
   assert.deepEqual(await page.locator("[data-mark=private]").allTextContents(), ["staff"]);
@@ -132,6 +139,7 @@ test("a member is looked for in all topics, and the dialog says how far that is"
   await guest.api("POST", `${last}/values`, value);
   await guest.api("POST", `${last}/entries`, { entries: ["still here"] });
   await until("it has arrived", async () => (await owner.api("GET", `${last}/messages`)).messages[0]);
+  await untilNameArrives(owner, last);
   let release;
   const released = new Promise((done) => {
     release = done;
