@@ -83,6 +83,8 @@ pub(crate) struct Command {
     has_begun: bool,
     /// It is sent again as it is until it is answered, so that it cannot apply twice.
     signed: Option<Submission>,
+    /// The wait for an answer begins here, however long it took to reach the sequencer.
+    first_sent: Option<Instant>,
     /// Where it has last been sent.
     sent: Option<Submitter>,
     /// Whether it may have reached the sequencer without an answer.
@@ -261,7 +263,8 @@ impl Command {
 
     fn deadline(&self, progress: Instant) -> Instant {
         let at = self
-            .queued
+            .first_sent
+            .unwrap_or(self.queued)
             .max(progress)
             .max(self.witnesses_until)
             .after(limit::ROSTER_COMMAND_WAIT);
@@ -378,6 +381,7 @@ impl Commands {
             queued: cx.now,
             has_begun: false,
             signed: None,
+            first_sent: None,
             sent: None,
             is_in_doubt: false,
             is_repeated: false,
@@ -458,6 +462,7 @@ impl Commands {
         self.last_id += 1;
         let id = self.last_id;
         let to = Submitter { stream, id };
+        command.first_sent.get_or_insert(cx.now);
         command.sent = Some(to);
         command.is_repeated = command.is_in_doubt;
         if command.is_in_doubt && command.recipient != target {

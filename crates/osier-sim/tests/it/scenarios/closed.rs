@@ -83,6 +83,21 @@ fn entries_that_a_replay_node_has_pruned_do_not_stay_pending() {
     assert_eq!(world.pending(replay, 0), Some(0));
 }
 
+/// CLO-13: the time for reaching the server and getting its roster is not taken from the wait for its answer.
+#[test]
+fn a_join_that_reaches_the_server_late_is_not_left_in_doubt() {
+    let guest = 1;
+    for stall_ms in (3_500..5_000).step_by(250) {
+        let mut world = running(&[non_member(NodeSpec::peer())], |knobs| {
+            knobs.delay_ms = 200;
+        });
+        let invite = world.invite(SERVER, None);
+        world.clog(SERVER, guest, stall_ms * MS);
+        assert!(world.try_join(guest, &invite), "{stall_ms} ms");
+        no_violation(&world);
+    }
+}
+
 /// ROS-19: the link that a stream has proved does not outlast the device's removal.
 #[test]
 fn a_device_that_joins_and_leaves_in_one_stream_gets_no_proof_of_a_fork() {
