@@ -72,7 +72,10 @@ pub use id::{
     BodyHash, EntryHash, IdTextInvalid, ItemHash, LinkKey, MemberId, NodeId, RecordHash, RequestId,
     SessionId, Slot, StateHash, SubjectId, TokenId, TopicId,
 };
-pub use note::{CompletenessRecord, KeyedWrite, KnownPeer, Note, RosterStep, TopicNotes, WriteKey};
+pub use note::{
+    CompletenessRecord, KeyedWrite, KnownPeer, Note, ReplacedLog, ReplacedStore, RosterStep,
+    TopicNotes, WriteKey,
+};
 pub use rate::{Rate, TokenBucket};
 pub use refusal::RefuseReason;
 pub use retraction::Retraction;

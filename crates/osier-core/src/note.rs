@@ -6,7 +6,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    StoreId,
+    SetSum, StateHash, StoreId, Tips,
     entry::Seq,
     id::{EntryHash, MemberId, NodeId, TopicId},
     run::RunId,
@@ -28,6 +28,8 @@ pub struct TopicNotes {
     pub has_lost_entries: bool,
     /// The id that the last restore has chosen for the ledgers that begin after it (`STO-212`).
     pub restored_id: Option<StoreId>,
+    /// Set if a restore has replaced a readable store since the ledger was written.
+    pub replaced: Option<ReplacedStore>,
     /// In a topic of a closed space, the [`Note::Access`] that the log reflects.
     pub access: BTreeMap<NodeId, WriteAccess>,
     /// The authors among them whose cut names a chain that the store holds only in part.
@@ -36,6 +38,27 @@ pub struct TopicNotes {
     pub has_set_aside: bool,
     /// The [`Note::Retracted`] that the log reflects.
     pub retracted: BTreeSet<EntryHash>,
+}
+
+/// What the store that a restore has replaced had of a topic (`STO-233`). The field order is the format.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReplacedStore {
+    /// Its id, unless the ledger has another.
+    pub id: StoreId,
+    pub ledger: Option<Vec<u8>>,
+    pub runs: BTreeMap<RunId, RunRecord>,
+    pub declared: Option<Timestamp>,
+    /// The last position of its log.
+    pub last: u64,
+    /// `None` if the restored store has all of its entries.
+    pub log: Option<ReplacedLog>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReplacedLog {
+    pub set: SetSum,
+    pub state: StateHash,
+    pub tips: Tips,
 }
 
 /// An update that replaces the previous record.

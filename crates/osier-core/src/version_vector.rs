@@ -7,6 +7,8 @@ use std::{
     sync::Arc,
 };
 
+use serde::{Deserialize, Serialize};
+
 use crate::{
     limit::RUNS_MAX,
     run::{Point, RunId, RunQuery, RunRow},
@@ -23,7 +25,7 @@ pub struct VersionVector {
 }
 
 /// A [`RunRow`] as the store keeps it.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunRecord {
     pub held: u64,
     pub given_up: u64,

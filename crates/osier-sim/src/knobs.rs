@@ -77,6 +77,8 @@ knobs! {
     absent: 0,
     /// Restores from an earlier backup.
     restores: 0,
+    /// Whether those restores can read the store that they replace.
+    replaces: 0,
     /// Losses of a server's data in a row, after each of which its owner goes on without waiting for the members.
     losses: 0,
     /// Restores from the first node's bucket.
@@ -248,6 +250,7 @@ impl Knobs {
             // An archive sends its checkpoint some seconds after a change, and a standby needs that.
             knobs.visits = rng.range(3, 8).min(knobs.fault_s / 4);
         }
+        knobs.replaces = u64::from(rng.chance(50));
         knobs
     }
 
@@ -261,6 +264,7 @@ impl Knobs {
             crashes: 1,
             wipes: 1,
             restores: 1,
+            replaces: seed / 8 % 2,
             bucket_restores: 1,
             buckets: 1,
             offloads: seed % 3 * 4,

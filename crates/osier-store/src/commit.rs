@@ -18,7 +18,7 @@ pub(crate) mod chain;
 pub(crate) mod pending;
 pub(crate) mod topic_txn;
 
-use osier_core::{Entry, Note, Verified};
+use osier_core::{Entry, Note, TopicId, Verified};
 use osier_reconcile::Item as RangeItem;
 use osier_view::{Lsn, range_item};
 
@@ -46,7 +46,7 @@ pub(crate) fn run(txn: &mut WriteTxn<'_>, batch: &Batch) -> Result<Committed> {
     for (&id, part) in &batch.topics {
         let no = topic::number_or_create(&mut txn.tables, &id)?;
         // Metadata goes first, because retention must recognise the batch's control entries.
-        write_metadata(&mut txn.tables, no, part)?;
+        write_metadata(&mut txn.tables, (id, no), part)?;
         retraction::apply_new_devices(txn, &part.notes)?;
         // Control records alone can change the log: a grant releases quarantined entries, and a
         // revocation removes stored ones.
@@ -132,7 +132,11 @@ fn range_items(stored: &[Stored<'_>]) -> Vec<RangeItem> {
     items
 }
 
-fn write_metadata(tables: &mut Tables<'_>, no: TopicNo, part: &TopicBatch) -> Result<()> {
+fn write_metadata(
+    tables: &mut Tables<'_>,
+    (id, no): (TopicId, TopicNo),
+    part: &TopicBatch,
+) -> Result<()> {
     for row in &part.controls {
         control::put(tables, no, row)?;
     }
@@ -144,6 +148,9 @@ fn write_metadata(tables: &mut Tables<'_>, no: TopicNo, part: &TopicBatch) -> Re
     }
     for note in &part.notes {
         note::put(tables, no, note)?;
+        if matches!(note, Note::Ledger(_)) {
+            topic::replaced::forget(tables, id)?;
+        }
     }
     Ok(())
 }

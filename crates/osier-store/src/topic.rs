@@ -9,12 +9,14 @@
 //! | `control` | the records of control entries |
 //! | `roster` | the roster of a closed space |
 //! | `note` | completeness, ledgers and known peers |
+//! | `replaced` | what a restore remembers of the store that it replaces |
 
 pub(crate) mod control;
 pub(crate) mod hosting;
 pub(crate) mod leftover;
 pub(crate) mod note;
 mod read_mark;
+pub(crate) mod replaced;
 pub(crate) mod roster;
 pub(crate) mod settings;
 pub(crate) mod token;

@@ -57,6 +57,8 @@ pub(crate) enum Location {
     /// Every transaction is a flush.
     Nowhere,
     File(PathBuf),
+    /// The file is replayed, but neither written nor deleted.
+    ReadOnly(PathBuf),
     #[cfg(any(test, feature = "testing"))]
     Simulated(crate::testing::SimBackend),
 }
@@ -168,7 +170,7 @@ impl Wal {
     /// The file is durable on return. A store that refers to a missing WAL cannot be opened.
     fn create(&self, seed: &[u8]) -> Result<Option<Active>> {
         let file: Box<dyn StorageBackend> = match &self.location {
-            Location::Nowhere => return Ok(None),
+            Location::Nowhere | Location::ReadOnly(_) => return Ok(None),
             Location::File(path) => {
                 // The store does not refer to a WAL at this point, so any file here is a leftover.
                 remove_if_exists(path)?;
@@ -200,7 +202,7 @@ impl Wal {
     pub(crate) fn read(&self, at: Position) -> Result<Vec<Batch>> {
         let file: Box<dyn StorageBackend> = match &self.location {
             Location::Nowhere => return Err(unusable("is missing")),
-            Location::File(path) => match File::open(path) {
+            Location::File(path) | Location::ReadOnly(path) => match File::open(path) {
                 Err(error) if error.kind() == ErrorKind::NotFound => {
                     return Err(unusable("is missing"));
                 }

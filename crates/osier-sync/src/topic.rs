@@ -68,7 +68,7 @@ use crate::{
         commits::{Batch, Declaration, Origin},
         completion::Completion,
         gossip::Gossiper,
-        history::{History, Loss},
+        history::History,
         light::{delivery, refresh},
         links::redial,
         offers::Offers,
@@ -408,11 +408,7 @@ impl Topic {
         if self.offers.has_set_aside() || reviews::may_have_branches(base) {
             self.reviews.plan(cx.now);
         }
-        match completion.history.take_loss() {
-            Some(Loss::Entries) => completion.on_loss(base, cx),
-            Some(Loss::Everything) => completion.begin_recovery(base, cx),
-            None => {}
-        }
+        completion.account_for_stored_loss(base, cx);
         // The trust list is stored apart from the ledger, and may be ahead of it.
         completion.update_ledger_trust(base, &[], cx);
         links::pace_restart(base, cx);

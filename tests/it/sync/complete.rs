@@ -126,6 +126,33 @@ fn restored(node: Node, meanwhile: impl FnOnce(&Node)) -> Folder {
     folder
 }
 
+/// `STO-233`. The archive has seen the owner stop, but not for the last time.
+#[test]
+fn what_only_the_replaced_store_has_is_missed_until_that_store_is_put_back() {
+    let (owner, archive) = owner_and_archive();
+    owner.ok(&["grant", TOPIC, &archive.id(), "--role", "archive"]);
+    archive.until_status(TOPIC, |status| status["entries"] == 101);
+    let folder = owner.stop();
+    archive.until_status(TOPIC, |status| status["synced"]["away"][0].is_object());
+    let archive_folder = archive.stop();
+    let folder = restored(Node::start_in(folder), |owner| {
+        owner.publish_lines(TOPIC, &lines("unseen", 1));
+    });
+    let (owner, archive) = (Node::start_in(folder), Node::start_in(archive_folder));
+    fails_because(&owner, "osier topic declare-complete");
+    fails_because(&archive, "102 entries");
+
+    let folder = owner.stop();
+    let kept = arg(&folder.path().join("store.redb.before-restore-1"));
+    ok(&folder.path(), &["restore", &kept, "--replace"]);
+    let owner = Node::start_in(folder);
+    for node in [&owner, &archive] {
+        node.until_status(TOPIC, |status| {
+            is_complete(status) && status["entries"] == 102
+        });
+    }
+}
+
 #[test]
 fn a_restored_owner_is_not_complete_until_a_person_declares_it() {
     let folder = restored(Node::start(), |node| {

@@ -131,6 +131,12 @@ impl Ledger {
         self.conclude();
     }
 
+    /// The checkpoints of this node that are neither held nor given up.
+    pub fn own_owed(&self) -> Vec<Heard> {
+        let owed = self.announcements.owed_by(self.own.node(), &self.vector);
+        owed.map(|owed| owed.statement.heard.clone()).collect()
+    }
+
     /// The tips of the checkpoints that this node has signed, and whose entries it may have lost since.
     pub fn own_lost_tips(&self) -> Vec<EntryHash> {
         let mut tips = Vec::new();

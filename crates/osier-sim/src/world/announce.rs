@@ -6,13 +6,14 @@ use std::{
 };
 
 use osier_core::{
-    Checkpoint, EntryHash, KeyCache, Role, Signed, Timestamp, TopicId, encode_canonical,
+    Checkpoint, EntryHash, KeyCache, Role, SetSum, Signed, Timestamp, TopicId, encode_canonical,
 };
 use osier_session::{
-    Gossip, Lsn, Message, Notice, ReadEvent, StandbyNews, decode_gossip,
+    Gossip, Lsn, Message, Notice, ReadEvent, StandbyNews, View, decode_gossip,
     limit::GOSSIP_PAYLOAD_BYTES_MAX, standby_session,
 };
 use osier_status::SyncEvent;
+use osier_store::Store;
 use osier_sync::{Input, Output, SessionEvent, SessionKey};
 
 use super::World;
@@ -33,6 +34,8 @@ pub(super) struct Announcements {
     entries: BTreeMap<TopicId, BTreeSet<EntryHash>>,
     /// Who has begun to declare a topic complete with a term, and the declaration that it had before.
     declaring: BTreeMap<(NodeIndex, Epoch, TopicId), Option<Timestamp>>,
+    /// What was on the disks that restores have read, by their sums. The restored nodes sign for them (`STO-233`).
+    replaced: Vec<(SetSum, Announcement)>,
     keys: KeyCache,
 }
 
@@ -60,11 +63,13 @@ impl World {
             Output::OpenSession(open) => {
                 if let Some(checkpoints) = &open.checkpoints {
                     self.record_signed(index, open.topic, &[id(&checkpoints.own)]);
+                    self.record_signed_for_replaced(index, &checkpoints.passed_on);
                 }
             }
             Output::AdmitSession(grant) => {
                 if let Some(checkpoints) = &grant.checkpoints {
                     self.record_signed(index, grant.topic, &[id(&checkpoints.own)]);
+                    self.record_signed_for_replaced(index, &checkpoints.passed_on);
                 }
             }
             Output::Broadcast { topic, bytes } => {
@@ -84,6 +89,41 @@ impl World {
                 }
             }
             _ => {}
+        }
+    }
+
+    /// Records that a restore has read the disk that it replaces, which announces that disk's entries.
+    pub(super) fn note_replaced(&mut self, index: NodeIndex, replaced: &Store) {
+        if !self.witnesses_disks(index) {
+            return;
+        }
+        for (topic, _) in replaced.topics().expect("memory can be read") {
+            let view = replaced.snapshot(topic).expect("memory can be read");
+            let announcement = self.announce_upto(index, topic, view.point().last);
+            let set = view.summary().set;
+            self.announcements.replaced.push((set, announcement));
+        }
+    }
+
+    fn record_signed_for_replaced(&mut self, index: NodeIndex, passed_on: &[Signed<Checkpoint>]) {
+        let announcements = &mut self.announcements;
+        for signed in passed_on {
+            if signed.claimed_signer() != self.nodes[index].id
+                || announcements.replaced.is_empty()
+                || announcements.signed.contains_key(&id(signed))
+            {
+                continue;
+            }
+            let checkpoint = signed.clone().verify(&mut announcements.keys);
+            let checkpoint = checkpoint.expect("a node signed it");
+            let disk = announcements.replaced.iter().rfind(|(set, disk)| {
+                (disk.signer, disk.topic, *set) == (index, checkpoint.topic, checkpoint.set)
+            });
+            if let Some((_, announcement)) = disk {
+                announcements
+                    .signed
+                    .insert(id(signed), announcement.clone());
+            }
         }
     }
 
@@ -240,6 +280,13 @@ impl World {
     }
 
     fn record_signed_upto(&mut self, signer: NodeIndex, topic: TopicId, upto: Lsn, ids: &[u64]) {
+        let announcement = self.announce_upto(signer, topic, upto);
+        for id in ids {
+            self.announcements.signed.insert(*id, announcement.clone());
+        }
+    }
+
+    fn announce_upto(&mut self, signer: NodeIndex, topic: TopicId, upto: Lsn) -> Announcement {
         let announcement = Announcement {
             signer,
             topic,
@@ -250,9 +297,7 @@ impl World {
         };
         let entries = self.announcements.entries.entry(topic).or_default();
         entries.extend(announcement.entries.iter());
-        for id in ids {
-            self.announcements.signed.insert(*id, announcement.clone());
-        }
+        announcement
     }
 }
 

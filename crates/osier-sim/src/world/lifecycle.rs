@@ -202,8 +202,14 @@ impl World {
     pub fn restore(&mut self, index: NodeIndex) {
         let id = StoreId::from_bytes(self.rng.node.bytes());
         let records_loss = !self.has_flaw(Flaw::KeepsStoreId);
+        let replaced = self.nodes[index].storage.store.clone();
         if self.nodes[index].storage.restore(id, records_loss) {
             trace!(self, index, "is restored from a backup");
+            if self.knobs.replaces > 0 && records_loss {
+                let marked = self.nodes[index].storage.store.mark_replacing(&replaced);
+                marked.expect("memory can be written");
+                self.note_replaced(index, &replaced);
+            }
             self.reach.met(Fault::Restore);
             self.checks.departures.backup_returned(index);
             self.disk_replaced(index);

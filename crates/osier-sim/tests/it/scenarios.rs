@@ -36,6 +36,7 @@ mod races;
 mod regression;
 mod relay;
 mod removal;
+mod replaced;
 mod replay;
 mod restart;
 mod retention;

@@ -3,18 +3,22 @@
 
 use std::{collections::BTreeMap, fs::File, io, path::Path};
 
+use osier_core::StoreId;
 use parking_lot::Mutex;
 use redb::{BackendError, Builder, Database, StorageBackend, backends::FileBackend};
 
 use crate::{
     error::{Result, catch_corruption},
-    file::{check_kind, format, forward_locks, open_existing},
+    file::{check_kind, format, forward_locks, open::StoreOptions, open_existing},
+    store::Store,
+    wal,
+    wal::Location,
 };
 
 /// The granularity of the overlay, in bytes.
 const PAGE: u64 = 4096;
 
-/// Small, because only a few rows are read.
+/// Small, because few rows are read twice.
 const CACHE_BYTES: usize = 4 * 1024 * 1024;
 
 /// Holds the file's lock until dropped.
@@ -34,6 +38,17 @@ impl Probe {
         let probe = Self::open(path)?;
         catch_corruption(|| format::check(&probe.0)).map(drop)
     }
+}
+
+/// Opens a store as a node would find it, with its write-ahead log replayed, and changes neither file.
+pub(crate) fn open_unchanged(path: &Path) -> Result<Store> {
+    Probe::validate(path)?;
+    let backend = CopyOnWrite::over(open_existing(path)?)?;
+    let wal = Location::ReadOnly(wal::path_of(path));
+    let options = StoreOptions::new().cache_bytes(CACHE_BYTES);
+    // The id is unused, since the store exists.
+    let open = || options.open_with_wal(backend, wal, "probe", StoreId::UNNAMED);
+    catch_corruption(|| Ok(open().map_err(|error| error.reason)?))
 }
 
 #[derive(Debug)]

@@ -13,9 +13,10 @@ use redb::{Builder, CompactionMode, StorageBackend, backends::FileBackend};
 
 use crate::{
     error::{Cause, Result, StoreError, StoreFault, catch_corruption},
-    file::{check_kind, format, probe::Probe, publish, remove_if_exists, with_suffix},
+    file::{check_kind, format, probe, probe::Probe, publish, remove_if_exists, with_suffix},
+    schema::Tables,
     store::{Store, transact},
-    topic::note,
+    topic::{note, replaced},
     wal,
 };
 
@@ -51,7 +52,8 @@ pub fn restore(from: &Path, to: &Path, replace: bool) -> Result<Restored, StoreE
         return Err(StoreError::new("restore", to, already_exists()));
     }
     let part = with_suffix(to, &format!(".restore-{}", std::process::id()));
-    let copied = copy(from, &part).map_err(|cause| StoreError::new("restore from", from, cause));
+    let copied = copy(from, &part, exists.then_some(to))
+        .map_err(|cause| StoreError::new("restore from", from, cause));
     let installed = copied.and_then(|bytes| {
         let before =
             install(&part, to, replace).map_err(|cause| StoreError::new("replace", to, cause))?;
@@ -85,7 +87,7 @@ pub fn compact(path: &Path) -> Result<Compacted, StoreError> {
 }
 
 /// Copies a store and validates the copy, since the source may be on a read-only disk.
-fn copy(from: &Path, part: &Path) -> Result<u64> {
+fn copy(from: &Path, part: &Path, replaced: Option<&Path>) -> Result<u64> {
     check_kind(from)?;
     let mut source = File::open(from)?;
     // redb locks ranges, which on Linux a lock on the file does not see. An error means that the file
@@ -100,12 +102,17 @@ fn copy(from: &Path, part: &Path) -> Result<u64> {
         // Opening replays it. The id is unused, since the file exists.
         Store::open(part, StoreId::from_bytes([0; 16])).map_err(|error| error.reason)?;
     }
+    let replaced = replaced.and_then(|path| probe::open_unchanged(path).ok());
     catch_corruption(|| {
         transact(&Builder::new().open(part)?, |txn| {
             // A store that has lost its write-ahead log is a backup as of its last flush.
             format::set_wal_position(txn, None)?;
             // The backup lacks everything written after it (`STO-22`).
-            note::mark_as_copy(txn)
+            note::mark_as_copy(txn)?;
+            match &replaced {
+                Some(store) => replaced::remember(&mut Tables::open(txn)?, store),
+                None => Ok(()),
+            }
         })
     })?;
     Ok(fs::metadata(part)?.len())

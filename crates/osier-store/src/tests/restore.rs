@@ -2,7 +2,7 @@
 
 use std::{assert_matches, fs};
 
-use osier_core::{StoreId, testing::topic};
+use osier_core::{Note, StoreId, limit::CHECKPOINT_TIPS_MAX, testing::topic};
 use osier_view::View;
 
 use super::history::chain;
@@ -49,6 +49,62 @@ fn restore_replaces_a_store_and_keeps_the_old_file() {
     let again = restore(&copy, &live, true).unwrap().before.unwrap();
     assert_eq!(count(&again), 10);
     assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 4);
+}
+
+/// `STO-233`.
+#[test]
+fn a_restore_remembers_the_entries_that_only_the_replaced_store_has() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = |name: &str| folder.path().join(name);
+    let store = fill(&path("live"), 10);
+    store.backup(&path("copy")).unwrap();
+    let last = chain(1, topic(), 12).split_off(10);
+    let tip = last[1].hash();
+    let mut batch = Batch::new();
+    batch.extend(last);
+    store.commit(&batch).unwrap();
+    let summary = store.snapshot(topic()).unwrap().summary();
+    // As after a crash, the entries are only in the write-ahead log.
+    fs::copy(path("live"), path("crashed")).unwrap();
+    fs::copy(path("live.wal"), path("crashed.wal")).unwrap();
+    let files = |names: [&str; 2]| names.map(|name| fs::read(path(name)).unwrap());
+    let before = files(["crashed", "crashed.wal"]);
+
+    restore(&path("copy"), &path("crashed"), true).unwrap();
+    let kept = files(["crashed.before-restore-1", "crashed.before-restore-1.wal"]);
+    assert!(kept == before, "the replaced store has changed");
+    let restored = Store::open(&path("crashed"), ID).unwrap();
+    let replaced = restored.notes(topic()).unwrap().replaced.unwrap();
+    let log = replaced.log.unwrap();
+    assert_eq!(
+        (replaced.last, log.set, log.state),
+        (12, summary.set, summary.state)
+    );
+    assert_eq!((log.tips.after, log.tips.hashes), (0, vec![tip]));
+
+    let mut batch = Batch::new();
+    batch.keep_note(topic(), Note::Ledger(b"ledger".to_vec()));
+    restored.commit(&batch).unwrap();
+    assert_eq!(restored.notes(topic()).unwrap().replaced, None);
+}
+
+#[test]
+fn the_tips_of_a_replaced_store_with_many_authors_are_its_newest() {
+    let replaced = Store::in_memory(ID).unwrap();
+    let mut tips = Vec::new();
+    for author in 1..=CHECKPOINT_TIPS_MAX as u64 + 2 {
+        let entries = chain(author, topic(), 2);
+        tips.push(entries[1].hash());
+        let mut batch = Batch::new();
+        batch.extend(entries);
+        replaced.commit(&batch).unwrap();
+    }
+    let restored = Store::in_memory(ID).unwrap();
+    restored.mark_replacing(&replaced).unwrap();
+    let notes = restored.notes(topic()).unwrap();
+    let listed = notes.replaced.unwrap().log.unwrap().tips;
+    tips[2..].sort_unstable();
+    assert_eq!((listed.after, &listed.hashes[..]), (4, &tips[2..]));
 }
 
 #[test]

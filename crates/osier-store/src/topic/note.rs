@@ -40,7 +40,12 @@ const RESTORED_ID: &str = "restored id";
 impl Store {
     /// A topic's completeness record, ledger and known peers.
     pub fn notes(&self, topic: TopicId) -> Result<TopicNotes, StoreError> {
-        self.read_topic("read the notes of a topic in", topic, read)
+        self.read_topic("read the notes of a topic in", topic, |tables, no| {
+            Ok(TopicNotes {
+                replaced: super::replaced::read(tables, topic)?,
+                ..read(tables, no)?
+            })
+        })
     }
 
     /// Only the known peers of [`Self::notes`].
@@ -99,6 +104,7 @@ impl Store {
     }
 }
 
+/// Without [`TopicNotes::replaced`], which is not stored under the topic's number.
 pub(crate) fn read(tables: &ReadTables, no: TopicNo) -> Result<TopicNotes> {
     let row = tables.completeness.get(&key::topic(no))?;
     let restored = tables.meta.get(RESTORED_ID)?;
@@ -119,6 +125,7 @@ pub(crate) fn read(tables: &ReadTables, no: TopicNo) -> Result<TopicNotes> {
         partial_chains,
         retracted,
         restored_id: restored.transpose()?.map(StoreId::from_bytes),
+        replaced: None,
         completeness: row.map(|row| decode(*row.value())).transpose()?,
         peers: tables.known_peer.rows(no, decode_peer)?,
         ledger: read_ledger(tables, no)?,

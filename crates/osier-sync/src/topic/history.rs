@@ -14,6 +14,7 @@ mod ledger_file;
 mod own_bucket;
 mod pending;
 mod recovery;
+pub(super) mod replaced;
 mod replicated;
 mod text;
 mod wall_clock;
@@ -21,8 +22,8 @@ mod wall_clock;
 use std::{collections::BTreeMap, sync::Arc};
 
 use osier_core::{
-    Away, CompletenessRecord, Currency, Instant, KnownPeer, NodeId, Role, SetSum, StateHash,
-    Timestamp,
+    Away, CompletenessRecord, Currency, Instant, KnownPeer, NodeId, ReplacedStore, Role, SetSum,
+    StateHash, Timestamp,
 };
 use osier_policy::{Heard, Ledger, RunStart, StoredLedger};
 
@@ -50,6 +51,8 @@ pub(crate) struct History {
     completeness_saved_ms: u64,
     /// What the notes say that this store has lost. Acted on when the topic starts.
     loss: Option<Loss>,
+    /// The same for the store that a restore has replaced.
+    replaced: Option<ReplacedStore>,
     run: Run,
     own_bucket: OwnBucket,
     pending: Pending,
@@ -114,6 +117,7 @@ impl History {
             completeness,
             completeness_saved_ms: completeness.complete_until.as_millis(),
             loss,
+            replaced: setup.notes.replaced,
             own_bucket: OwnBucket::new(setup.own_bucket),
             pending: Pending::new(is_evictable),
             inspections: Inspections::default(),
@@ -284,6 +288,10 @@ impl History {
 
     pub(super) const fn take_loss(&mut self) -> Option<Loss> {
         self.loss.take()
+    }
+
+    pub(super) const fn take_replaced(&mut self) -> Option<ReplacedStore> {
+        self.replaced.take()
     }
 
     pub(super) const fn set_has_everything(&mut self, has_everything: bool) {

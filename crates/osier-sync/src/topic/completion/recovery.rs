@@ -10,10 +10,32 @@ use osier_session::MissingText;
 
 use crate::{
     context::Context,
-    topic::{base::Base, completion::Completion, peers::evidence::Invalidation},
+    topic::{
+        base::Base,
+        completion::Completion,
+        history::{Loss, replaced},
+        peers::evidence::Invalidation,
+    },
 };
 
 impl Completion {
+    /// Acts on what a restore or a check has left in the topic's notes.
+    pub(crate) fn account_for_stored_loss(&mut self, base: &mut Base, cx: &mut Context<'_>) {
+        match self.history.take_loss() {
+            Some(Loss::Entries) => self.on_loss(base, cx),
+            Some(Loss::Everything) => self.begin_recovery(base, cx),
+            None => {}
+        }
+        if let Some(store) = self.history.take_replaced()
+            && base.answers_as_archive()
+        {
+            for heard in replaced::checkpoints(store, cx) {
+                self.on_own_checkpoint(base, &heard, cx);
+            }
+            self.history.on_ledger_news(base);
+        }
+    }
+
     /// Entries may be lost, so every earlier comparison is void.
     pub(crate) fn on_loss(&mut self, base: &mut Base, cx: &mut Context<'_>) {
         self.history.lose_entries(cx);

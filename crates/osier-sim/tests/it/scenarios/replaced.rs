@@ -1,0 +1,134 @@
+//! A restore over a store that is readable, and has run while nobody was watching (`STO-233`).
+
+use osier_core::{Control, Role};
+use osier_sim::{Action, NodeSpec, SEC, World};
+use osier_status::NextStep;
+
+use super::support::{entries, made, no_violation, start_all, write};
+
+const OWNER: usize = 0;
+const ARCHIVE: usize = 1;
+const MEMBER: usize = 2;
+
+/// Two archives and their members. The owner has a backup, and the other archive has seen it leave. All are off.
+fn stopped(members: usize) -> World {
+    let mut specs = vec![NodeSpec::archive(); 2];
+    specs.extend(vec![NodeSpec::replay(1_000); members]);
+    let mut world = made(specs, &[OWNER, ARCHIVE], |knobs| knobs.replaces = 1);
+    start_all(&mut world);
+    let grant = Control::Grant {
+        node: world.node_id(ARCHIVE),
+        rank: 100,
+        role: Role::Archive,
+    };
+    world.publish_control(OWNER, 0, &grant);
+    world.run_for(70 * SEC);
+    world.act(&Action::BackUp { node: OWNER });
+    world.stop(OWNER);
+    world.run_for(20 * SEC);
+    for node in (ARCHIVE..world.node_count()).rev() {
+        world.stop(node);
+    }
+    world
+}
+
+fn restore_and_start_both(world: &mut World) {
+    world.restore(OWNER);
+    world.start(OWNER);
+    world.start(ARCHIVE);
+    world.run_for(60 * SEC);
+}
+
+fn complete(world: &World) -> [bool; 2] {
+    no_violation(world);
+    [OWNER, ARCHIVE].map(|node| {
+        let synced = world.state(node, 0).expect("it runs").synced;
+        synced.is_some_and(|synced| synced.coverage.is_complete() && synced.as_of.is_none())
+    })
+}
+
+fn write_alone(world: &mut World) {
+    world.start(OWNER);
+    write(world, OWNER, 1);
+    world.stop(OWNER);
+}
+
+#[test]
+fn what_only_the_replaced_store_has_is_missed_until_a_person_decides() {
+    let mut world = stopped(0);
+    write_alone(&mut world);
+    restore_and_start_both(&mut world);
+    assert_eq!(complete(&world), [false; 2]);
+    let detail = world.detail(OWNER, 0).unwrap();
+    assert!(detail.is_recovering);
+    assert_eq!(detail.next_step, Some(NextStep::DeclareComplete));
+
+    world.declare_complete(OWNER, 0);
+    world.run_for(60 * SEC);
+    assert_eq!(complete(&world), [true; 2]);
+    assert!(world.detail(ARCHIVE, 0).unwrap().lost_before.is_some());
+}
+
+#[test]
+fn a_message_that_was_delivered_is_missed_until_its_author_returns() {
+    let mut world = stopped(1);
+    world.start(OWNER);
+    let before = entries(&world, OWNER);
+    world.start(MEMBER);
+    write(&mut world, MEMBER, 1);
+    world.stop(MEMBER);
+    world.stop(OWNER);
+    restore_and_start_both(&mut world);
+    assert_eq!(complete(&world), [false; 2]);
+
+    world.start(MEMBER);
+    world.run_for(90 * SEC);
+    assert_eq!(complete(&world), [true; 2]);
+    assert_eq!(entries(&world, OWNER), before + 1);
+}
+
+#[test]
+fn a_second_restore_does_not_hide_the_first() {
+    for runs_between in [false, true] {
+        let mut world = stopped(0);
+        write_alone(&mut world);
+        world.restore(OWNER);
+        world.act(&Action::BackUp { node: OWNER });
+        if runs_between {
+            world.start(OWNER);
+            world.run_for(20 * SEC);
+            world.stop(OWNER);
+        }
+        restore_and_start_both(&mut world);
+        assert_eq!(complete(&world), [false; 2], "{runs_between}");
+    }
+}
+
+#[test]
+fn a_run_that_took_nothing_raises_no_alarm() {
+    let mut world = stopped(0);
+    world.start(OWNER);
+    world.run_for(20 * SEC);
+    world.stop(OWNER);
+    restore_and_start_both(&mut world);
+    assert_eq!(complete(&world), [true; 2]);
+}
+
+/// The owner crashes before it has announced what it fetched, and the other archive goes on writing.
+#[test]
+fn entries_that_the_other_archive_has_raise_no_alarm() {
+    let mut world = stopped(0);
+    start_all(&mut world);
+    world.run_for(20 * SEC);
+    let before = entries(&world, OWNER);
+    world.publish(ARCHIVE, 0, 3);
+    world.run_for(SEC / 5);
+    assert_eq!(entries(&world, OWNER), before + 3);
+    world.crash(OWNER);
+    world.run_for(30 * SEC);
+    write(&mut world, ARCHIVE, 2);
+    world.restore(OWNER);
+    world.start(OWNER);
+    world.run_for(10 * SEC);
+    assert_eq!(complete(&world), [true; 2]);
+}
