@@ -65,4 +65,7 @@ pub struct MirrorReport {
     pub protected: u64,
     /// The first 20 refusals on either side.
     pub reasons: Vec<String>,
+    /// What the operator should know about the stored events.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }

@@ -78,3 +78,11 @@ pub(crate) async fn serve(
     };
     served.map_err(DaemonError::Relay)
 }
+
+/// For an import or a pull that has stored events of groups which nothing in it describes as private (`GRP-215`).
+pub(crate) fn warning_about_groups(has_unhosted_groups: bool) -> Option<String> {
+    let warning = "some of these events name a group, and everybody can read them here while relay.groups is off. If such a \
+        group is private, restart this node with relay.groups on, copy its relay.key to the others, and do the same there; \
+        then see \"Moving a group here\" in docs/guide/groups.md";
+    has_unhosted_groups.then(|| warning.to_owned())
+}

@@ -45,6 +45,7 @@ use std::{
 pub use decide::{Facts, Policy, check_size, only_removes, references};
 pub(crate) use elsewhere::is_groupless_record;
 pub use elsewhere::{HostedElsewhere, groupless_records};
+use group::Flag;
 pub use held::HeldBack;
 pub use list::ListUpdate;
 pub use record::{Removal, is_any_record};
@@ -223,6 +224,15 @@ pub fn group_of(event: &Event) -> Option<&str> {
     let is_list = kind::is_list(event.kind());
     let mut ids = event.values(if is_list { "d" } else { "h" });
     ids.next().filter(|first| ids.all(|id| id == *first))
+}
+
+/// The id of the group that the event creates, edits or lists as one that only members may see.
+pub fn described_as_private(event: &Event) -> Option<&str> {
+    let describes = [kind::CREATE_GROUP, kind::EDIT_METADATA, kind::METADATA];
+    let mut names = event.tags().iter().map(Tag::name);
+    let is_private = describes.contains(&event.kind())
+        && names.any(|name| matches!(name.parse(), Ok(Flag::Private | Flag::Hidden)));
+    group_of(event).filter(|_| is_private)
 }
 
 /// Whether the filter is confined to certain groups.

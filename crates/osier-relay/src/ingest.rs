@@ -17,6 +17,7 @@
 //! | `ephemeral`, `forward`, `gossip` | ephemeral events, on this node and between nodes |
 //! | `group` | messages and requests in NIP-29 groups |
 //! | `import`, `import_records`, `running_imports` | events from files and other relays; they withhold `finish` |
+//! | `private_groups` | keeps them out of imports while groups are off |
 //! | `signer` | events that the relay signs itself |
 //! | `propagate`, `purge` | copies deletion requests to other topics, and erases hidden events |
 
@@ -29,6 +30,7 @@ pub(crate) mod gossip;
 mod group;
 pub(crate) mod import;
 pub(crate) mod import_records;
+pub(crate) mod private_groups;
 pub(crate) mod propagate;
 pub(crate) mod purge;
 pub(crate) mod refusal;

@@ -69,6 +69,7 @@ impl Relay {
             clock,
             plugin,
             imports,
+            private_groups: _,
             unfinished: _,
         } = attached;
         signer.configure(&settings);

@@ -46,8 +46,8 @@ use crate::{
     error::RelayError,
     ingest::{
         Appender, EphemeralForwarder, GroupHost, ephemeral::Ephemeral, gossip::Inbound,
-        import::Importer, purge, refusal, running_imports::RunningImports, target::Target,
-        upkeep_while_off,
+        import::Importer, private_groups::PrivateGroups, purge, refusal,
+        running_imports::RunningImports, target::Target, upkeep_while_off,
     },
     iroh::IrohRelay,
     limit,
@@ -87,6 +87,7 @@ pub struct Attached {
     /// Shared by clients and mirrors.
     pub(crate) plugin: Arc<Plugin>,
     pub(crate) imports: Arc<RunningImports>,
+    pub(crate) private_groups: Arc<PrivateGroups>,
     pub(crate) unfinished: Arc<UnfinishedImports>,
 }
 
@@ -177,6 +178,7 @@ impl Bridge {
             index,
             clock: Clock::start(),
             imports: Arc::default(),
+            private_groups: Arc::default(),
             unfinished: Arc::new(UnfinishedImports::new(osier.clone())),
         })
     }

@@ -168,6 +168,9 @@ fn summary(report: &MirrorReport, direction: MirrorDirection) -> String {
             report.withheld
         ));
     }
+    if let Some(warning) = &report.warning {
+        lines.push(format!("warning: {warning}"));
+    }
     if direction != MirrorDirection::Pull {
         lines.push(format!(
             "sent {}: {} new there, {} not taken there",

@@ -20,6 +20,7 @@ use crate::{
         admission::BatchAdmission,
         import_records::{ImportInput, ImportRecord, ImportRecords},
         no_topic,
+        private_groups::{self, PrivateGroups, Survey},
         running_imports::{ImportGuard, LeaseRefused, RunningImports},
         target::Target,
     },
@@ -37,6 +38,7 @@ pub struct Importer {
     key: Option<EventKey>,
     plugin: Arc<Plugin>,
     running: Arc<RunningImports>,
+    private_groups: Arc<PrivateGroups>,
     unfinished: Arc<UnfinishedImports>,
     osier: Osier,
 }
@@ -56,6 +58,15 @@ pub enum EventSource<'k> {
 }
 
 impl EventSource<'_> {
+    /// A relay shows private groups only to a client that has authenticated.
+    fn may_have_private_groups(self) -> bool {
+        match self {
+            Self::Operator => true,
+            Self::Own => false,
+            Self::Relay { keys, .. } => !keys.is_empty(),
+        }
+    }
+
     fn refusal(self, event: &Event, lists: &Lists, gate: &Gate) -> Option<Reason> {
         match self {
             Self::Own => None,
@@ -112,6 +123,7 @@ impl Importer {
             key: attached.settings.key.clone(),
             plugin: Arc::clone(&attached.plugin),
             running: Arc::clone(&attached.imports),
+            private_groups: Arc::clone(&attached.private_groups),
             unfinished: Arc::clone(&attached.unfinished),
             osier: attached.osier.clone(),
         }
@@ -198,8 +210,13 @@ impl Importer {
         };
         let mut imported = Imported::default();
         let all: Vec<Numbered<&[u8]>> = (0..).zip(lines.split(|byte| *byte == b'\n')).collect();
+        let serves_group_events = event_source.may_have_private_groups()
+            && tokio::task::block_in_place(|| self.survey_groups(&all));
         for batch in all.chunks(limit::APPEND_EVENTS_MAX) {
             let mut batch = tokio::task::block_in_place(|| self.verify(batch, event_source));
+            if serves_group_events {
+                self.refuse_private_groups(&mut batch);
+            }
             self.ask_plugin(&mut batch, event_source).await?;
             let fresh = tokio::task::block_in_place(|| {
                 self.admit_batch(batch, target, event_source, &mut imported)
@@ -213,10 +230,34 @@ impl Importer {
                 }
             }
             imported.stored += fresh.len() as u64;
-            imported.has_unhosted_groups |= self.index.db().settings().gate.groups().is_none()
-                && fresh.iter().any(groups::is_group_event);
+            imported.has_unhosted_groups |=
+                serves_group_events && fresh.iter().any(groups::is_group_event);
         }
         Ok(imported)
+    }
+
+    /// Notes the groups that the lines describe as private. Returns whether this node would show any group's events to everybody.
+    fn survey_groups(&self, lines: &[Numbered<&[u8]>]) -> bool {
+        let gate = &self.index.db().settings().gate;
+        if gate.groups().is_some() || gate.hosted_elsewhere().is_known() {
+            return false;
+        }
+        let survey = Survey::of(lines.iter().map(|(_, line)| *line));
+        if survey.has_record {
+            return false;
+        }
+        self.private_groups.learn(survey);
+        true
+    }
+
+    fn refuse_private_groups(&self, batch: &mut [Checked]) {
+        for (_, outcome) in batch {
+            if let Ok(event) = outcome
+                && self.private_groups.contains(event)
+            {
+                *outcome = Err(private_groups::REFUSAL.to_owned());
+            }
+        }
     }
 
     /// The record without which a node with groups off would serve these events (`GRP-214`).

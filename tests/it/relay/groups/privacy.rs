@@ -6,7 +6,8 @@ use osier_nostr::{Event, testing};
 use serde_json::{Value, json};
 
 use super::{
-    ADMIN, MEMBER, STRANGER, create, event, found, hex, login, nodes::beside, refusal, start,
+    ADMIN, MEMBER, STRANGER, create, event, found, hex, login, messages, nodes::beside, refusal,
+    start,
 };
 use crate::{
     relay::nips::document,
@@ -361,6 +362,57 @@ fn an_import_warns_of_groups_only_while_groups_are_off() {
             "{notes}"
         );
     }
+}
+
+/// GRP-215. The messages come first, as in a dump that begins with the newest event.
+#[test]
+fn an_import_with_groups_off_skips_the_groups_that_it_describes_as_private() {
+    let node = Node::start();
+    let secret = testing::event(MEMBER, now(), 9, &[&["h", "staff"]], "secret");
+    let open = testing::event(MEMBER, now(), 9, &[&["h", "lounge"]], "open");
+    let descriptions = [
+        testing::event(ADMIN, 1, 39_000, &[&["d", "lounge"], &["public"]], ""),
+        testing::event(ADMIN, 1, 39_000, &[&["d", "staff"], &["private"]], ""),
+    ];
+    let file = node.data().join("dump.jsonl");
+    let lines = [&secret, &open, &descriptions[0], &descriptions[1]].map(Event::json);
+    // The second file stands for a later part of a long import.
+    for lines in [&lines[..], &lines[..1]] {
+        fs::write(&file, lines.join("\n")).unwrap();
+        let imported = run(&node.data(), &["import", "lobby", &arg(&file)]);
+        let notes = String::from_utf8_lossy(&imported.stderr);
+        assert!(notes.contains("its group is private"), "{notes}");
+    }
+    let shown = found(&mut Client::connect(&node), &json!({}));
+    assert_eq!(shown, BTreeSet::from_iter(ids([&open, &descriptions[0]])));
+
+    let folder = node.stop();
+    let mut import = osier(&folder.path());
+    import.env("OSIER_RELAY_GROUPS", "true");
+    let imported = import
+        .args(["import", "lobby", &arg(&file)])
+        .output()
+        .unwrap();
+    assert!(imported.status.success(), "{imported:?}");
+    assert!(ok(&folder.path(), &["export", "lobby"]).contains("secret"));
+}
+
+#[test]
+fn a_members_pull_with_groups_off_skips_its_private_group() {
+    let host = start(Folder::new());
+    create(&host, &[&["private"]]);
+    login(&host, MEMBER).publish_all(&[event(MEMBER, 9, &[])]);
+    let plain = Node::start();
+    let mut pull = osier(&plain.data());
+    pull.env(
+        "OSIER_NOSTR_KEY",
+        format!("{MEMBER:02x}{}", "07".repeat(31)),
+    );
+    pull.args(["nostr", "pull", &format!("ws://{}", host.relay())]);
+    let pulled = pull.output().unwrap();
+    let notes = String::from_utf8_lossy(&pulled.stderr);
+    assert!(notes.contains("its group is private"), "{pulled:?}");
+    assert_eq!(messages(&plain, STRANGER), 0);
 }
 
 /// MOD-204: release 0.2.0 wrote no record that outlives the removal of its key.

@@ -13,13 +13,8 @@ use serde::Deserialize;
 
 use crate::{
     http::server::Shared,
-    nostr::{InvalidTransfer, NostrService, api_report, transfer_options},
+    nostr::{InvalidTransfer, NostrService, api_report, transfer_options, warning_about_groups},
 };
-
-/// A record of a group, also a later line of the input, has them hidden instead (`GRP-213`).
-const UNHOSTED_GROUPS: &str = "some of these events belong to groups, and relay.groups is off, so everybody may be able to \
-    read them, also those of private groups. Restart this node with relay.groups on, copy its relay.key to the others, and do the same there; \
-    then see \"Moving a group here\" in docs/guide/groups.md";
 
 /// Verifies Nostr events, one per line, and appends the new ones.
 #[utoipa::path(post, path = "/v1/topics/{t}/nostr", tag = "entries",
@@ -48,9 +43,7 @@ pub(crate) async fn import(
         reasons: reasons
             .map(|(line, why)| RefusedLine { line, why })
             .collect(),
-        warning: imported
-            .has_unhosted_groups
-            .then(|| UNHOSTED_GROUPS.to_owned()),
+        warning: warning_about_groups(imported.has_unhosted_groups),
     }))
 }
 
