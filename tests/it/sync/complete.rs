@@ -11,6 +11,7 @@ use crate::{
         node::{Folder, Node, arg, is_complete, lines},
         ok,
         program::Program,
+        run,
     },
 };
 
@@ -165,6 +166,11 @@ fn a_restored_owner_is_not_complete_until_a_person_declares_it() {
         "{said}"
     );
     fails_because(&owner, "osier topic declare-complete");
+    for command in ["log", "export"] {
+        let notes = run(&owner.data(), &[command, TOPIC]).stderr;
+        let notes = String::from_utf8_lossy(&notes);
+        assert!(notes.contains("entries may be left out"), "{notes}");
+    }
 
     owner.ok(&["topic", "declare-complete", TOPIC, "--yes"]);
     let owner = Node::start_in(owner.kill());

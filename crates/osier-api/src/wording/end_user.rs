@@ -135,7 +135,9 @@ fn state(code: StateCode, proven: &str, doubt: &str) -> String {
         }
         StateCode::DuplicateKey => "a copy of this device's data is in use elsewhere",
         StateCode::Loading => return "Waiting for the server.".to_owned(),
-        StateCode::NoAccess => return "You have no access to this now.".to_owned(),
+        StateCode::NoAccess => {
+            return "You have no access to this now. Ask an admin of the space.".to_owned();
+        }
         StateCode::NoSuchMessage => return "There is no such message.".to_owned(),
         StateCode::Unreachable => "a server cannot be reached. Trying again",
         StateCode::Unconfirmed | StateCode::ByDate | StateCode::StoppedEarly => {

@@ -51,8 +51,16 @@ pub(crate) fn run(context: &Context, args: &LogArgs) -> Result {
 }
 
 pub(super) fn note_if_partial(context: &Context, topic: &Topic) {
-    if topic.phase == Phase::Syncing {
-        context.out.note("entries may be left out: the topic is still syncing; `osier watch --until-synced` waits for that");
+    match topic.phase {
+        Phase::Syncing | Phase::Behind => context.out.note(format!(
+            "entries may be left out: the topic is still syncing; {} waits for that",
+            context.command("watch --until-synced")
+        )),
+        Phase::Failed | Phase::Diverged => context.out.note(format!(
+            "entries may be left out: the topic's history is not confirmed; {} says why",
+            context.command("status")
+        )),
+        Phase::Synced | Phase::Offline => {}
     }
     if topic.coverage != Coverage::Complete {
         let setting = if topic.light {

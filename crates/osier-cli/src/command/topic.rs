@@ -13,6 +13,9 @@ use crate::{
     text,
 };
 
+pub(super) const TICKET_ADMITS_NOBODY: &str =
+    "a ticket admits nobody to a closed space; `osier space invite` prints a link that does";
+
 pub(crate) fn run(context: &Context, command: TopicCommand) -> Result {
     let out = context.out;
     match command {
@@ -45,7 +48,7 @@ pub(crate) fn run(context: &Context, command: TopicCommand) -> Result {
             let node = context.connect()?;
             let response: TopicTicket = node.get(&format!("{}/ticket", topic_path(&topic)))?;
             if parse_ticket(&response.ticket).is_ok_and(|ticket| ticket.closed_space().is_some()) {
-                out.note("a ticket admits nobody to a closed space; `osier space invite` prints a link that does");
+                out.note(TICKET_ADMITS_NOBODY);
             }
             warn_of_missing_address(context, &node);
             out.print(&response, &response.ticket)

@@ -102,6 +102,7 @@ impl Refused {
             Cause::Busy => return None,
             Cause::TopicFull(_) => "remove events, or raise limits.topic_bytes_max",
             Cause::DiskFull => "deletions still work",
+            Cause::Recovering => "the topic's status names the next step",
             _ => error.hint(),
         };
         let short = topic.short();

@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use super::systemd;
 use crate::{
+    command::topic::TICKET_ADMITS_NOBODY,
     failure::Result,
     output::Output,
     text::{one_line, or_dash},
@@ -27,6 +28,7 @@ pub(super) fn print(out: Output, daemon: &Daemon, run: RunFile) -> Result {
             id: topic.id().to_string(),
             name: topic.name().to_owned(),
             ticket: topic.ticket()?.to_string(),
+            is_closed: topic.is_closed(),
         });
     }
     let banner = Banner {
@@ -67,6 +69,8 @@ struct Topic {
     id: String,
     name: String,
     ticket: String,
+    #[serde(skip)]
+    is_closed: bool,
 }
 
 impl fmt::Display for Banner {
@@ -93,12 +97,16 @@ impl fmt::Display for Banner {
             id,
             name,
             ticket,
+            ..
         } in &self.topics
         {
             write!(f, "\n{kind}   {} ({id})", one_line(name))?;
             if self.shows_secrets {
                 write!(f, "\nticket  {ticket}")?;
             }
+        }
+        if self.shows_secrets && self.topics.iter().any(|topic| topic.is_closed) {
+            write!(f, "\nnote    {TICKET_ADMITS_NOBODY}")?;
         }
         Ok(())
     }
@@ -125,6 +133,7 @@ mod tests {
                 id: "bb".into(),
                 name: "lobby".into(),
                 ticket: "osier1x".into(),
+                is_closed: true,
             }],
             shows_secrets: true,
         };
@@ -138,6 +147,7 @@ mod tests {
         data    d
         topic   lobby (bb)
         ticket  osier1x
+        note    a ticket admits nobody to a closed space; `osier space invite` prints a link that does
         ");
     }
 }
