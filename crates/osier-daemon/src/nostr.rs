@@ -20,7 +20,7 @@ mod target;
 use std::net::SocketAddr;
 
 use osier::Osier;
-use osier_relay::{Attached, Bridge, Gate, RelayError, Server, Target};
+use osier_relay::{Attached, Bridge, Gate, RelayError, Server, Target, UnhostedGroups};
 
 pub use self::mirror::{parse_key, reconnect_delay, with_hex_keys};
 pub(crate) use self::{
@@ -79,10 +79,15 @@ pub(crate) async fn serve(
     served.map_err(DaemonError::Relay)
 }
 
-/// For an import or a pull that has stored events of groups which nothing in it describes as private (`GRP-215`).
-pub(crate) fn warning_about_groups(has_unhosted_groups: bool) -> Option<String> {
-    let warning = "some of these events name a group, and everybody can read them here while relay.groups is off. If such a \
-        group is private, restart this node with relay.groups on, copy its relay.key to the others, and do the same there; \
-        then see \"Moving a group here\" in docs/guide/groups.md";
-    has_unhosted_groups.then(|| warning.to_owned())
+/// For the operator who has started an import or a pull.
+pub(crate) fn warning_about_groups(unhosted: UnhostedGroups) -> String {
+    let what = match unhosted {
+        UnhostedGroups::Hidden => {
+            "belong to groups that this node does not host, so it hides them. To show them"
+        }
+        UnhostedGroups::Public => {
+            "name a group, and everybody can read them here while relay.groups is off. If such a group is private"
+        }
+    };
+    format!("some of these events {what}, follow \"Moving a group here\" in docs/guide/groups.md")
 }

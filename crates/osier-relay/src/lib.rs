@@ -70,7 +70,7 @@ pub use self::{
         plugin::{PluginError, PluginSettings},
     },
     ingest::{
-        import::{EventSource, Imported, Importer, is_authentic},
+        import::{EventSource, Imported, Importer, UnhostedGroups, is_authentic},
         import_records::ImportInput,
         running_imports::LeaseRefused,
         target::Target,

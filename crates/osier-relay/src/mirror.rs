@@ -96,8 +96,7 @@ pub struct TransferReport {
     pub protected: u64,
     /// The first reasons for refusals on either side.
     pub reasons: Vec<String>,
-    /// Whether it has stored events of groups although groups are off.
-    pub has_unhosted_groups: bool,
+    pub unhosted_groups: Option<crate::UnhostedGroups>,
     /// Addresses of received events that are deleted here.
     deleted: BTreeSet<String>,
 }

@@ -168,6 +168,6 @@ pub(crate) fn api_report(report: TransferReport) -> MirrorReport {
         rejected: report.rejected,
         protected: report.protected,
         reasons: report.reasons,
-        warning: super::warning_about_groups(report.has_unhosted_groups),
+        warning: report.unhosted_groups.map(super::warning_about_groups),
     }
 }

@@ -20,7 +20,7 @@ use crate::{
         admission::BatchAdmission,
         import_records::{ImportInput, ImportRecord, ImportRecords},
         no_topic,
-        private_groups::{self, PrivateGroups, Survey},
+        private_groups::{PrivateGroups, Survey},
         running_imports::{ImportGuard, LeaseRefused, RunningImports},
         target::Target,
     },
@@ -99,8 +99,16 @@ pub struct Imported {
     pub reasons: Vec<(u64, String)>,
     /// Lines refused because their event is deleted here.
     pub deleted: Vec<u64>,
-    /// Whether it has stored events of groups although groups are off, so that no group's rules guard them.
-    pub has_unhosted_groups: bool,
+    pub unhosted_groups: Option<UnhostedGroups>,
+}
+
+/// What has become of imported events whose groups this node does not host. The greater risk sorts later.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum UnhostedGroups {
+    /// Groups are on, or a record says that they are elsewhere (`GRP-4`, `GRP-213`).
+    Hidden,
+    /// Everybody can read them (`GRP-215`).
+    Public,
 }
 
 /// Whether `json` is a Nostr event with a valid id and signature.
@@ -230,10 +238,24 @@ impl Importer {
                 }
             }
             imported.stored += fresh.len() as u64;
-            imported.has_unhosted_groups |=
-                serves_group_events && fresh.iter().any(groups::is_group_event);
+            if event_source.may_have_private_groups()
+                && fresh.iter().any(|event| self.is_unhosted(event))
+            {
+                imported.unhosted_groups = Some(if serves_group_events {
+                    UnhostedGroups::Public
+                } else {
+                    UnhostedGroups::Hidden
+                });
+            }
         }
         Ok(imported)
+    }
+
+    fn is_unhosted(&self, event: &Event) -> bool {
+        let gate = &self.index.db().settings().gate;
+        // A list names its group in another tag, and a notice names none.
+        let names_group = event.values("h").any(|id| !id.is_empty());
+        names_group && !(gate.groups().is_some() && gate.is_in_hosted_group(event))
     }
 
     /// Notes the groups that the lines describe as private. Returns whether this node would show any group's events to everybody.
@@ -253,9 +275,9 @@ impl Importer {
     fn refuse_private_groups(&self, batch: &mut [Checked]) {
         for (_, outcome) in batch {
             if let Ok(event) = outcome
-                && self.private_groups.contains(event)
+                && let Some(why) = self.private_groups.refusal(event)
             {
-                *outcome = Err(private_groups::REFUSAL.to_owned());
+                *outcome = Err(why);
             }
         }
     }

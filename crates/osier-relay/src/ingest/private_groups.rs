@@ -11,9 +11,6 @@ const GROUPS_MAX: usize = groups::limit::GROUPS_MAX;
 /// Other relays limit an id to far less.
 const ID_BYTES_MAX: usize = 256;
 
-pub(super) const REFUSAL: &str = "its group is private, and everybody could read it here while relay.groups is off; \
-                                  turn that on, and repeat this";
-
 /// The groups that imports have described as private. An import takes many requests, so this outlives each.
 #[derive(Debug, Default)]
 pub(crate) struct PrivateGroups(Mutex<BTreeSet<String>>);
@@ -42,13 +39,25 @@ impl Survey {
 impl PrivateGroups {
     pub(super) fn learn(&self, survey: Survey) {
         let mut known = self.0.lock();
-        let room = GROUPS_MAX - known.len();
-        known.extend(survey.private.into_iter().take(room));
+        for id in survey.private {
+            // A mirror reports to nobody while it runs.
+            if known.len() < GROUPS_MAX && known.insert(id.clone()) {
+                tracing::warn!("{}", refusal_of(&id));
+            }
+        }
     }
 
-    pub(super) fn contains(&self, event: &Event) -> bool {
-        groups::group_of(event).is_some_and(|id| self.0.lock().contains(id))
+    pub(super) fn refusal(&self, event: &Event) -> Option<String> {
+        let id = groups::group_of(event)?;
+        self.0.lock().contains(id).then(|| refusal_of(id))
     }
+}
+
+fn refusal_of(group: &str) -> String {
+    format!(
+        "the group {group:?} is private, so its events are skipped while relay.groups is off, and any that are here already \
+         are public; follow \"Moving a group here\" in docs/guide/groups.md"
+    )
 }
 
 /// Looks at the text first, so that an import does not parse and verify every event twice.

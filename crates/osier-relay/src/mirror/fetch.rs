@@ -71,7 +71,7 @@ impl Transfer<'_> {
         self.report.stored += imported.stored;
         self.report.held += imported.held;
         self.report.refused += imported.refused;
-        self.report.has_unhosted_groups |= imported.has_unhosted_groups;
+        self.report.unhosted_groups = self.report.unhosted_groups.max(imported.unhosted_groups);
         let event_at = |at: &u64| usize::try_from(*at).ok().and_then(|at| events.get(at));
         for event in imported.deleted.iter().filter_map(event_at) {
             // The importer verifies an event before it checks for deletion.

@@ -347,8 +347,11 @@ fn a_group_that_is_imported_at_a_node_with_groups_off_stays_hidden() {
 }
 
 #[test]
-fn an_import_warns_of_groups_only_while_groups_are_off() {
-    for (groups, warnings) in [("false", 1), ("true", 0)] {
+fn an_import_says_what_becomes_of_an_unknown_group() {
+    for (groups, warning) in [
+        ("false", "everybody can read them"),
+        ("true", "so it hides them"),
+    ] {
         let (folder, files) = (Folder::new(), tempfile::tempdir().unwrap());
         let (file, _) = group_file(files.path());
         let mut import = osier(&folder.path());
@@ -356,11 +359,7 @@ fn an_import_warns_of_groups_only_while_groups_are_off() {
         let imported = import.args(["import", "lobby", &file]).output().unwrap();
         let notes = String::from_utf8_lossy(&imported.stderr);
         assert!(imported.status.success(), "{notes}");
-        assert_eq!(
-            notes.matches("relay.groups is off").count(),
-            warnings,
-            "{notes}"
-        );
+        assert_eq!(notes.matches(warning).count(), 1, "{notes}");
     }
 }
 
@@ -381,7 +380,7 @@ fn an_import_with_groups_off_skips_the_groups_that_it_describes_as_private() {
         fs::write(&file, lines.join("\n")).unwrap();
         let imported = run(&node.data(), &["import", "lobby", &arg(&file)]);
         let notes = String::from_utf8_lossy(&imported.stderr);
-        assert!(notes.contains("its group is private"), "{notes}");
+        assert!(notes.contains("\"staff\" is private"), "{notes}");
     }
     let shown = found(&mut Client::connect(&node), &json!({}));
     assert_eq!(shown, BTreeSet::from_iter(ids([&open, &descriptions[0]])));
@@ -411,7 +410,7 @@ fn a_members_pull_with_groups_off_skips_its_private_group() {
     pull.args(["nostr", "pull", &format!("ws://{}", host.relay())]);
     let pulled = pull.output().unwrap();
     let notes = String::from_utf8_lossy(&pulled.stderr);
-    assert!(notes.contains("its group is private"), "{pulled:?}");
+    assert!(notes.contains("\"g\" is private"), "{pulled:?}");
     assert_eq!(messages(&plain, STRANGER), 0);
 }
 

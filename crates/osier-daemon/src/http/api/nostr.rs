@@ -43,7 +43,7 @@ pub(crate) async fn import(
         reasons: reasons
             .map(|(line, why)| RefusedLine { line, why })
             .collect(),
-        warning: warning_about_groups(imported.has_unhosted_groups),
+        warning: imported.unhosted_groups.map(warning_about_groups),
     }))
 }
 
