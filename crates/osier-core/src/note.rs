@@ -28,8 +28,8 @@ pub struct TopicNotes {
     pub has_lost_entries: bool,
     /// The id that the last restore has chosen for the ledgers that begin after it (`STO-212`).
     pub restored_id: Option<StoreId>,
-    /// Set if a restore has replaced a readable store since the ledger was written.
-    pub replaced: Option<ReplacedStore>,
+    /// The readable stores that restores have replaced since the ledger was written, oldest first.
+    pub replaced: Vec<ReplacedStore>,
     /// In a topic of a closed space, the [`Note::Access`] that the log reflects.
     pub access: BTreeMap<NodeId, WriteAccess>,
     /// The authors among them whose cut names a chain that the store holds only in part.
@@ -50,8 +50,10 @@ pub struct ReplacedStore {
     pub declared: Option<Timestamp>,
     /// The last position of its log.
     pub last: u64,
-    /// `None` if the restored store has all of its entries.
+    /// `None` if it kept only recent history, or the restored store has all of its entries.
     pub log: Option<ReplacedLog>,
+    /// The journal of its roster, in the control topic of a closed space.
+    pub roster: Vec<Vec<u8>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

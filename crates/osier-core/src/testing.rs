@@ -195,7 +195,7 @@ impl TopicNotes {
             Note::Ledger(ledger) => {
                 self.ledger = Some(ledger.clone());
                 self.has_lost_entries = false;
-                self.replaced = None;
+                self.replaced.clear();
             }
         }
     }

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use osier_core::{
-    Head, NodeId, Role, Ticket, Timestamp, TopicId, Writing, limit::CHECKPOINT_TIPS_MAX,
+    Head, NodeId, Note, ReplacedStore, Role, Ticket, Timestamp, TopicId, Writing,
+    limit::CHECKPOINT_TIPS_MAX,
 };
 use osier_roster::Log;
 use osier_session::{Keep, Source, View, ViewError};
-use osier_store::{ControlRow, Retention, Store, StoreError, TopicRecord};
-use osier_sync::{AccessList, LightSetup, Rule, TopicSetup, latest_record_time};
+use osier_store::{Batch, ControlRow, Retention, Store, StoreError, TopicRecord};
+use osier_sync::{AccessList, LightSetup, Rule, TopicSetup, carry_roster, latest_record_time};
 
 use crate::trust::trust_entry;
 
@@ -59,8 +60,12 @@ pub fn load(
     if ticket.owner() == me {
         latest_record = latest_record_time(&view, me).map_err(LoadError::Unusable)?;
     }
+    let notes = store
+        .notes(topic)
+        .map_err(failed("reading a topic's notes"))?;
     let mut roster = None;
     if ticket.closed_space() == Some(topic) {
+        carry_rosters(store, topic, &notes.replaced)?;
         roster = stored_roster(store, topic)?;
     }
     let mut has_unjudged = false;
@@ -89,9 +94,7 @@ pub fn load(
         holes: view.hole_count(),
         newest: view.newest().map_err(LoadError::Unusable)?,
         own_tip: view.last_of(&me).map_err(LoadError::Unusable)?.max(cut_off),
-        notes: store
-            .notes(topic)
-            .map_err(failed("reading a topic's notes"))?,
+        notes,
         forks: store.forks(topic).map_err(failed("reading forks"))?,
         ticket,
     })
@@ -103,6 +106,25 @@ pub(crate) fn read_heads(view: &dyn View) -> Result<Vec<Head>, ViewError> {
         return Ok(Vec::new());
     }
     view.heads(None, CHECKPOINT_TIPS_MAX)
+}
+
+/// Comes before the space opens, so that the node never admits a device that it had removed (`STO-233`).
+fn carry_rosters(
+    store: &Store,
+    space: TopicId,
+    replaced: &[ReplacedStore],
+) -> Result<(), LoadError> {
+    for earlier in replaced {
+        let stored = stored_roster(store, space)?;
+        if let Some(step) = carry_roster(space, stored.as_deref(), &earlier.roster) {
+            let mut batch = Batch::new();
+            batch.keep_note(space, Note::Roster(step));
+            store
+                .commit(&batch)
+                .map_err(failed("keeping the roster from before a restore"))?;
+        }
+    }
+    Ok(())
 }
 
 /// `None` if the store has no record of this closed space.

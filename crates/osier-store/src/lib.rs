@@ -84,7 +84,7 @@ pub use self::{
     maintenance::{
         backup::BackupReport,
         check::{CheckReport, FINDINGS_MAX, Finding},
-        restore::{Compacted, Restored, compact, restore},
+        restore::{Compacted, Restored, compact, restore, restore_and_compare},
         scrub_schedule::ScrubSchedule,
     },
     offload::storage::{OffloadFault, OffloadStorage},
@@ -92,6 +92,7 @@ pub use self::{
     topic::{
         control::{CONTROLS_KEPT_MAX, ControlRow},
         note::KNOWN_PEERS_MAX,
+        replaced::OldStore,
         settings::TopicSettings,
         trust::TrustRow,
     },

@@ -90,7 +90,7 @@ pub use reason::roster_refusal;
 pub use review::Reviewed;
 pub use session_driver::{Capacity, SessionAction, SessionCommand, SessionDriver, SessionInput};
 pub use sleep::has_slept;
-pub use space::{RosterCommand, TermPlan, further_devices};
+pub use space::{RosterCommand, TermPlan, carry_roster, further_devices};
 pub use timeline::{
     Composer, Composition, Message, Messages, News, Reaction, Removal, RevokedWriters, Scope,
     TimelineId, TimelineState, TimelineVerdict, Unproven, Value, Values, ValuesDue, Wanted,

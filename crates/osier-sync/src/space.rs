@@ -12,6 +12,7 @@ pub(crate) mod context;
 mod dials;
 mod handover;
 mod inbox;
+mod journal;
 mod office;
 mod streams;
 
@@ -27,6 +28,7 @@ pub(crate) use self::context::{CAN_SEQUENCE, SpaceContext};
 pub use self::{
     commands::{RosterCommand, TermPlan},
     inbox::further_devices,
+    journal::carry_roster,
 };
 use crate::{
     context::Context,
@@ -376,13 +378,6 @@ impl Space {
     }
 
     fn store(&mut self, log: Log, rows: Vec<Vec<u8>>, effects: Effects, cx: &mut Context<'_>) {
-        let is_new = |record: &&Record| {
-            self.base
-                .log()
-                .is_none_or(|old| !old.contains(record.hash()))
-        };
-        let added = log.records().iter().rev().take_while(is_new).count();
-        let devices = further_devices(&log, log.records().len() - added);
         let created = effects
             .created
             .iter()
@@ -401,10 +396,8 @@ impl Space {
             spared: None,
             cache: None,
             notes: vec![Note::Roster(RosterStep {
-                rows,
-                devices,
                 created,
-                is_upgraded: log.roster().is_upgraded(),
+                ..journal::step(self.base.log().map(Arc::as_ref), &log, rows)
             })],
         }));
         let log = Arc::new(log);

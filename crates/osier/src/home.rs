@@ -9,7 +9,7 @@ use std::{
 
 use osier_core::{NodeId, NodeSecret};
 use osier_fs::Exposure;
-use osier_store::{Compacted, Restored};
+use osier_store::{Compacted, OldStore, Restored};
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
@@ -251,8 +251,21 @@ impl Home {
     /// If the backup is invalid or too new, the existing store is in use or may not be replaced, or
     /// the disk fails. Nothing changes in that case.
     pub fn restore(&self, backup: &Path, replace: bool) -> Result<Restored> {
+        Ok(self.restore_and_compare(backup, replace)?.0)
+    }
+
+    /// Also compares the replaced store with the backup. For the command line's advice.
+    ///
+    /// # Errors
+    /// As [`Home::restore`].
+    #[doc(hidden)]
+    pub fn restore_and_compare(
+        &self,
+        backup: &Path,
+        replace: bool,
+    ) -> Result<(Restored, OldStore)> {
         self.create()?;
-        let restored = osier_store::restore(backup, &self.store_path(), replace)?;
+        let restored = osier_store::restore_and_compare(backup, &self.store_path(), replace)?;
         if !self.key_path().exists() {
             let mark = self.keyless_restore_path();
             fs::write(&mark, "").map_err(|cause| Error::file("write", &mark, cause))?;

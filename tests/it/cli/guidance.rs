@@ -280,6 +280,28 @@ fn advice_to_declare_names_the_store_from_before_the_restore() {
 }
 
 #[test]
+fn a_restore_says_how_the_old_store_compares_with_the_backup() {
+    let (folder, files) = (Folder::new(), tempfile::tempdir().unwrap());
+    let (data, backup) = (folder.path(), arg(&files.path().join("backup")));
+    ok(&data, &["topic", "new", "diary"]);
+    ok(&data, &["backup", &backup]);
+    let restore_says = |words: &str| {
+        let restored = run(&data, &["restore", &backup, "--replace"]);
+        let notes = String::from_utf8_lossy(&restored.stderr);
+        assert!(
+            restored.status.success() && notes.contains(words),
+            "{notes}"
+        );
+    };
+    ok(&data, &["topic", "new", "recipes"]);
+    ok(&data, &["publish", "recipes", "only here"]);
+    restore_says("their only copy: recipes.");
+    restore_says("The backup has all of its history");
+    fs::write(data.join("store.redb"), "these are not pages").unwrap();
+    restore_says("Not all of it could be read");
+}
+
+#[test]
 fn a_backup_restored_without_its_key_gets_one_new_identity() {
     let old = Folder::new();
     let new = Folder::new();

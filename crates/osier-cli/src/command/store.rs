@@ -102,12 +102,25 @@ fn restore_backup(context: &Context, file: &Path, replace: bool) -> Result {
         let what = format!("{} already has a store", home.dir().display());
         return Err(Failure::usage(what).hint("With --replace it is kept beside the new one"));
     }
-    let restored = progress::during(out, "restore", || home.restore(file, replace))?;
+    let (restored, old) =
+        progress::during(out, "restore", || home.restore_and_compare(file, replace))?;
     if let Some(before) = &restored.before {
+        let comparison = if !old.is_readable {
+            "Not all of it could be read, so whatever only this node had may be lost without further notice"
+        } else if old.has_more {
+            "It has more than the backup, so keep it until the node is complete again"
+        } else {
+            "The backup has all of its history"
+        };
         out.note(format!(
-            "the old store is kept as {}. It has the only copy of whatever this node took while the others were off; \
-             if that is missing later, restore this file before you write or declare",
+            "the old store is kept as {}. {comparison}",
             before.display()
+        ));
+    }
+    if let Some(names) = text::list(old.further_topics.iter().map(|name| text::one_line(name))) {
+        out.note(format!(
+            "the backup lacks these topics, and the old store may have their only copy: {names}. Those of a space that the \
+             backup has come back by themselves. Keep the old store until you have joined the others again, or restore it instead"
         ));
     }
     if !home.is_initialised() {
@@ -132,7 +145,8 @@ pub(super) fn advise_replaced_stores(context: &Context) {
     if let Some(names) = text::list(stores.iter().map(|store| store.display())) {
         context.out.note(format!(
             "a store from before a restore may have entries that no other node has: {names}. Before you declare, stop the \
-             node and put it back with {}, unless it is damaged or you have done so",
+             node and put it back with {}, unless it is damaged or you have done so. Of several, take the first that \
+             had more than its backup",
             context.command("restore FILE --replace")
         ));
     }

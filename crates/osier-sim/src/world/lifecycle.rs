@@ -81,6 +81,9 @@ impl World {
         self.checks
             .read_disk(self.now, wall, index, &self.nodes[index].storage, topic);
         let setup = self.setup(index, topic);
+        if setup.roster.is_some() && !setup.notes.replaced.is_empty() {
+            self.note_stored_roster(index);
+        }
         self.checks.opened(self.now, index, topic, setup.point.last);
         self.push_input(index, Input::Open(Box::new(setup)));
     }

@@ -16,7 +16,7 @@ use crate::{
     file::{check_kind, format, probe, probe::Probe, publish, remove_if_exists, with_suffix},
     schema::Tables,
     store::{Store, transact},
-    topic::{note, replaced},
+    topic::{note, replaced, replaced::OldStore},
     wal,
 };
 
@@ -45,6 +45,15 @@ pub struct Compacted {
 /// An existing store is an error unless `replace` is set; then it is kept under another name, even
 /// if damaged.
 pub fn restore(from: &Path, to: &Path, replace: bool) -> Result<Restored, StoreError> {
+    restore_and_compare(from, to, replace).map(|(restored, _)| restored)
+}
+
+/// Like [`restore`]. The second result means nothing unless a store was replaced.
+pub fn restore_and_compare(
+    from: &Path,
+    to: &Path,
+    replace: bool,
+) -> Result<(Restored, OldStore), StoreError> {
     let exists = to
         .try_exists()
         .map_err(|error| StoreError::new("look for", to, error))?;
@@ -54,10 +63,10 @@ pub fn restore(from: &Path, to: &Path, replace: bool) -> Result<Restored, StoreE
     let part = with_suffix(to, &format!(".restore-{}", std::process::id()));
     let copied = copy(from, &part, exists.then_some(to))
         .map_err(|cause| StoreError::new("restore from", from, cause));
-    let installed = copied.and_then(|bytes| {
+    let installed = copied.and_then(|(bytes, old)| {
         let before =
             install(&part, to, replace).map_err(|cause| StoreError::new("replace", to, cause))?;
-        Ok(Restored { bytes, before })
+        Ok((Restored { bytes, before }, old))
     });
     if installed.is_err() {
         // Best effort: the original error matters more.
@@ -87,7 +96,7 @@ pub fn compact(path: &Path) -> Result<Compacted, StoreError> {
 }
 
 /// Copies a store and validates the copy, since the source may be on a read-only disk.
-fn copy(from: &Path, part: &Path, replaced: Option<&Path>) -> Result<u64> {
+fn copy(from: &Path, part: &Path, replaced: Option<&Path>) -> Result<(u64, OldStore)> {
     check_kind(from)?;
     let mut source = File::open(from)?;
     // redb locks ranges, which on Linux a lock on the file does not see. An error means that the file
@@ -103,7 +112,7 @@ fn copy(from: &Path, part: &Path, replaced: Option<&Path>) -> Result<u64> {
         Store::open(part, StoreId::from_bytes([0; 16])).map_err(|error| error.reason)?;
     }
     let replaced = replaced.and_then(|path| probe::open_unchanged(path).ok());
-    catch_corruption(|| {
+    let old = catch_corruption(|| {
         transact(&Builder::new().open(part)?, |txn| {
             // A store that has lost its write-ahead log is a backup as of its last flush.
             format::set_wal_position(txn, None)?;
@@ -111,11 +120,11 @@ fn copy(from: &Path, part: &Path, replaced: Option<&Path>) -> Result<u64> {
             note::mark_as_copy(txn)?;
             match &replaced {
                 Some(store) => replaced::remember(&mut Tables::open(txn)?, store),
-                None => Ok(()),
+                None => Ok(OldStore::default()),
             }
         })
     })?;
-    Ok(fs::metadata(part)?.len())
+    Ok((fs::metadata(part)?.len(), old))
 }
 
 /// Copies the write-ahead log that a crash left beside a store. Returns whether there is one.

@@ -74,7 +74,7 @@ fn a_restore_remembers_the_entries_that_only_the_replaced_store_has() {
     let kept = files(["crashed.before-restore-1", "crashed.before-restore-1.wal"]);
     assert!(kept == before, "the replaced store has changed");
     let restored = Store::open(&path("crashed"), ID).unwrap();
-    let replaced = restored.notes(topic()).unwrap().replaced.unwrap();
+    let replaced = restored.notes(topic()).unwrap().replaced.remove(0);
     let log = replaced.log.unwrap();
     assert_eq!(
         (replaced.last, log.set, log.state),
@@ -85,7 +85,7 @@ fn a_restore_remembers_the_entries_that_only_the_replaced_store_has() {
     let mut batch = Batch::new();
     batch.keep_note(topic(), Note::Ledger(b"ledger".to_vec()));
     restored.commit(&batch).unwrap();
-    assert_eq!(restored.notes(topic()).unwrap().replaced, None);
+    assert_eq!(restored.notes(topic()).unwrap().replaced, []);
 }
 
 #[test]
@@ -101,8 +101,8 @@ fn the_tips_of_a_replaced_store_with_many_authors_are_its_newest() {
     }
     let restored = Store::in_memory(ID).unwrap();
     restored.mark_replacing(&replaced).unwrap();
-    let notes = restored.notes(topic()).unwrap();
-    let listed = notes.replaced.unwrap().log.unwrap().tips;
+    let mut notes = restored.notes(topic()).unwrap();
+    let listed = notes.replaced.remove(0).log.unwrap().tips;
     tips[2..].sort_unstable();
     assert_eq!((listed.after, &listed.hashes[..]), (4, &tips[2..]));
 }

@@ -125,7 +125,7 @@ pub(crate) fn read(tables: &ReadTables, no: TopicNo) -> Result<TopicNotes> {
         partial_chains,
         retracted,
         restored_id: restored.transpose()?.map(StoreId::from_bytes),
-        replaced: None,
+        replaced: Vec::new(),
         completeness: row.map(|row| decode(*row.value())).transpose()?,
         peers: tables.known_peer.rows(no, decode_peer)?,
         ledger: read_ledger(tables, no)?,

@@ -19,36 +19,66 @@ use crate::{
 /// The name of a row of `meta`, before the topic's id. The backup may lack the topic, so it has no number.
 const PREFIX: &str = "replaced ";
 
+/// How a replaced store compares with the backup, for the operator.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct OldStore {
+    /// Whether all of it could be compared. If not, it may have more than the other fields say.
+    pub is_readable: bool,
+    /// Whether it has entries or changes to a roster that the backup lacks.
+    pub has_more: bool,
+    /// The names of its topics that have entries, and that the backup lacks altogether.
+    pub further_topics: Vec<String>,
+}
+
 #[cfg(any(test, feature = "testing"))]
 impl Store {
     /// Leaves the same rows as a restore over `replaced`.
-    pub fn mark_replacing(&self, replaced: &Self) -> Result<(), crate::StoreError> {
+    pub fn mark_replacing(&self, replaced: &Self) -> Result<OldStore, crate::StoreError> {
         self.write("restore", |txn| remember(&mut txn.tables, replaced))
     }
 }
 
 /// Skips what cannot be read of `replaced`, because damage is the usual reason for a restore.
-pub(crate) fn remember(restored: &mut Tables<'_>, replaced: &Store) -> Result<()> {
-    // No engine has seen these, as after two restores in a row.
+pub(crate) fn remember(restored: &mut Tables<'_>, replaced: &Store) -> Result<OldStore> {
+    // No engine has seen these. Their topics may be in neither store, and be joined again later.
     for (name, row) in try_read(replaced, unread_rows).unwrap_or_default() {
         restored.meta.insert(name.as_str(), row.as_slice())?;
     }
-    for (topic, no) in try_read(replaced, ReadTables::numbers).unwrap_or_default() {
+
+    let topics = try_read(replaced, ReadTables::numbers);
+    let mut old = OldStore {
+        is_readable: topics.is_some(),
+        ..OldStore::default()
+    };
+    for (topic, no) in topics.unwrap_or_default() {
         let found = try_read(replaced, |tables| {
-            describe((replaced, tables), (topic, no), restored)
+            let stores = describe((replaced, tables), (topic, no), restored)?;
+            Ok((stores, tables.ticket(no)?))
         });
-        if let Some(store) = found.flatten() {
-            let row = encode_canonical(&store);
-            restored.meta.insert(name(topic).as_str(), row.as_slice())?;
+        let Some(((earlier, store), ticket)) = found else {
+            old.is_readable = false;
+            continue;
+        };
+        let restored_no = restored.number_or_unknown(&topic)?;
+        let journal = restored.roster.keys::<Lsn>(key::prefix(restored_no))?;
+        old.has_more |= store.log.is_some() || store.roster.len() > journal.count();
+        if store.last > 0 && restored.record(restored_no)?.is_none() {
+            old.has_more = true;
+            let name = ticket.map(|ticket| ticket.name().to_owned());
+            old.further_topics.extend(name);
         }
+
+        let row = encode_canonical(&[earlier, vec![store]].concat());
+        restored.meta.insert(name(topic).as_str(), row.as_slice())?;
     }
-    Ok(())
+    Ok(old)
 }
 
-pub(crate) fn read(tables: &ReadTables, topic: TopicId) -> Result<Option<ReplacedStore>> {
-    let row = tables.meta.get(name(topic).as_str())?;
-    row.map(|row| decode_canonical("replaced row", row.value(), usize::MAX).map_err(Cause::invalid))
-        .transpose()
+pub(crate) fn read(tables: &ReadTables, topic: TopicId) -> Result<Vec<ReplacedStore>> {
+    let Some(row) = tables.meta.get(name(topic).as_str())? else {
+        return Ok(Vec::new());
+    };
+    decode_canonical("replaced row", row.value(), usize::MAX).map_err(Cause::invalid)
 }
 
 /// Call it with the first ledger after a restore, which has taken the row into account.
@@ -77,35 +107,35 @@ fn unread_rows(tables: &ReadTables) -> Result<Vec<(String, Vec<u8>)>> {
     Ok(rows)
 }
 
-/// `None` if the topic's ledger does not describe its log, or the log is only a part of the history.
+/// The stores that `replaced` remembers for a topic, and that one itself.
 fn describe(
     (replaced, tables): (&Store, &ReadTables),
     (topic, no): (TopicId, TopicNo),
     restored: &Tables<'_>,
-) -> Result<Option<ReplacedStore>> {
+) -> Result<(Vec<ReplacedStore>, ReplacedStore)> {
     let notes = replaced.notes(topic).map_err(|error| error.reason)?;
     let view = replaced.snapshot(topic).map_err(|error| error.reason)?;
+    let roster = replaced.roster_journal(topic);
     let summary = view.summary();
-    if notes.has_lost_entries || notes.replaced.is_some() || !summary.coverage.is_complete() {
-        return Ok(None);
-    }
-
     let mut log = None;
-    if has_more((tables, no), restored, topic)? {
+    if summary.coverage.is_complete() && has_more((tables, no), restored, topic)? {
         log = Some(ReplacedLog {
             set: summary.set,
             state: summary.state,
             tips: tips(tables, no)?,
         });
     }
-    Ok(Some(ReplacedStore {
+
+    let store = ReplacedStore {
         id: notes.restored_id.unwrap_or(replaced.id()),
         ledger: notes.ledger,
         runs: notes.runs,
         declared: notes.completeness.and_then(|record| record.declared),
         last: view.point().last.get(),
         log,
-    }))
+        roster: roster.map_err(|error| error.reason)?,
+    };
+    Ok((notes.replaced, store))
 }
 
 /// Whether a log has an entry that the restored store lacks. That is most likely the newest.

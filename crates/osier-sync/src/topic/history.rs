@@ -51,8 +51,8 @@ pub(crate) struct History {
     completeness_saved_ms: u64,
     /// What the notes say that this store has lost. Acted on when the topic starts.
     loss: Option<Loss>,
-    /// The same for the store that a restore has replaced.
-    replaced: Option<ReplacedStore>,
+    /// The same for the stores that restores have replaced.
+    replaced: Vec<ReplacedStore>,
     run: Run,
     own_bucket: OwnBucket,
     pending: Pending,
@@ -290,8 +290,8 @@ impl History {
         self.loss.take()
     }
 
-    pub(super) const fn take_replaced(&mut self) -> Option<ReplacedStore> {
-        self.replaced.take()
+    pub(super) fn take_replaced(&mut self) -> Vec<ReplacedStore> {
+        std::mem::take(&mut self.replaced)
     }
 
     pub(super) const fn set_has_everything(&mut self, has_everything: bool) {

@@ -4,7 +4,7 @@ use osier_core::{Control, Role};
 use osier_sim::{Action, NodeSpec, SEC, World};
 use osier_status::NextStep;
 
-use super::support::{entries, made, no_violation, start_all, write};
+use super::support::{entries, made, no_violation, running, start_all, write};
 
 const OWNER: usize = 0;
 const ARCHIVE: usize = 1;
@@ -131,4 +131,30 @@ fn entries_that_the_other_archive_has_raise_no_alarm() {
     world.start(OWNER);
     world.run_for(10 * SEC);
     assert_eq!(complete(&world), [true; 2]);
+}
+
+#[test]
+fn a_removal_that_only_the_replaced_store_has_still_holds() {
+    let mut world = running(&[NodeSpec::archive(), NodeSpec::peer()], |knobs| {
+        knobs.closed = 1;
+        knobs.archives = 2;
+        knobs.replaces = 1;
+    });
+    world.act(&Action::BackUp { node: OWNER });
+    for node in [OWNER, ARCHIVE, MEMBER] {
+        world.stop(node);
+        world.run_for(20 * SEC);
+    }
+    world.start(OWNER);
+    world.remove_member(MEMBER);
+    world.stop(OWNER);
+    restore_and_start_both(&mut world);
+    assert_eq!(complete(&world), [true; 2]);
+
+    let before = entries(&world, OWNER);
+    world.start(MEMBER);
+    write(&mut world, OWNER, 1);
+    world.run_for(60 * SEC);
+    assert_eq!(entries(&world, ARCHIVE), before + 1);
+    assert_eq!(entries(&world, MEMBER), before);
 }

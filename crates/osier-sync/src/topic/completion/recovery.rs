@@ -26,9 +26,11 @@ impl Completion {
             Some(Loss::Everything) => self.begin_recovery(base, cx),
             None => {}
         }
-        if let Some(store) = self.history.take_replaced()
-            && base.answers_as_archive()
-        {
+        let stores = self.history.take_replaced();
+        if !base.answers_as_archive() {
+            return;
+        }
+        for store in stores {
             for heard in replaced::checkpoints(store, cx) {
                 self.on_own_checkpoint(base, &heard, cx);
             }

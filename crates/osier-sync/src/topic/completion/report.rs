@@ -362,9 +362,9 @@ impl Completion {
             (Account::Ahead, _) if !is_waited_for => {
                 Some(reason::ahead(self.history.ledger().lack(node)))
             }
-            (Account::Open, Some(_)) => {
-                Some("it has lost entries, and no archive knows how many it had before".to_owned())
-            }
+            (Account::Open, Some(_)) => Some(
+                "it may have lost entries, and no archive knows how many it had before".to_owned(),
+            ),
             (_, Some(proof)) => reason::incomplete(proof),
             (_, None) if peer.is_connected() || !self.history.has_everything(base) => None,
             (Account::Settled, None) => self.history.ledger().since(node).map(reason::away),
