@@ -206,7 +206,8 @@ pub fn is_request(event: &Event) -> bool {
     kind::is_management(event.kind()) || revokes_invite
 }
 
-fn has_code(event: &Event) -> bool {
+/// Whether the event has an invite code, which only a group's admins may read.
+pub fn has_code(event: &Event) -> bool {
     event.values("code").next().is_some()
 }
 

@@ -49,6 +49,11 @@ impl PrivateGroups {
 
     pub(super) fn refusal(&self, event: &Event) -> Option<String> {
         let id = groups::group_of(event)?;
+        if groups::is_request(event) && groups::has_code(event) {
+            return Some(format!(
+                "it has an invite code of the group {id:?}, which would be public while relay.groups is off"
+            ));
+        }
         self.0.lock().contains(id).then(|| refusal_of(id))
     }
 }

@@ -374,7 +374,8 @@ fn an_import_with_groups_off_skips_the_groups_that_it_describes_as_private() {
         testing::event(ADMIN, 1, 39_000, &[&["d", "staff"], &["private"]], ""),
     ];
     let file = node.data().join("dump.jsonl");
-    let lines = [&secret, &open, &descriptions[0], &descriptions[1]].map(Event::json);
+    let invite = testing::event(ADMIN, 1, 9009, &[&["h", "lounge"], &["code", "abc"]], "");
+    let lines = [&secret, &open, &invite, &descriptions[0], &descriptions[1]].map(Event::json);
     // The second file stands for a later part of a long import.
     for lines in [&lines[..], &lines[..1]] {
         fs::write(&file, lines.join("\n")).unwrap();
