@@ -108,8 +108,11 @@ pub(crate) fn lacking(completeness: &Completeness) -> Option<String> {
             unseen,
         } => {
             let unseen: Vec<String> = unseen.iter().map(NodeId::short).collect();
-            let until = time(*complete_until);
             let unseen = unseen.join(", ");
+            if complete_until.as_millis() == 0 {
+                return Some(format!("{unseen} may have received more than it has"));
+            }
+            let until = time(*complete_until);
             format!("it was last complete at {until}, and {unseen} may have received more since")
         }
     })

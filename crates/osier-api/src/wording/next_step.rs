@@ -25,6 +25,11 @@ pub(super) fn describe(context: &TopicContext, state: &TopicState) -> Option<Str
     };
     let topic = context.topic.short();
     Some(match next_step {
+        NextStep::ReachArchives(nodes) if are_members(state, nodes) => {
+            reach(context, state, nodes, context.may_give_up, |nodes| {
+                named("node", nodes)
+            })
+        }
         NextStep::ReachArchives(nodes) => {
             reach(context, state, nodes, context.may_give_up, |nodes| {
                 archives(context, nodes)
@@ -52,6 +57,16 @@ pub(super) fn describe(context: &TopicContext, state: &TopicState) -> Option<Str
         NextStep::DeclareComplete => accept(context, state),
         _ => return None,
     })
+}
+
+/// An archive that has just started waits for members too, and other nodes pass that on.
+fn are_members(state: &TopicState, nodes: &[NodeId]) -> bool {
+    let is_member = |provider: &osier::ProviderState| {
+        !provider.trusted && provider.role != osier::Role::Archive
+    };
+    nodes
+        .iter()
+        .all(|node| provider::find(state, *node).is_some_and(is_member))
 }
 
 fn accept(context: &TopicContext, state: &TopicState) -> String {
@@ -111,7 +126,7 @@ fn reach(
         format!("Start {who} with `osier run`, or make {them} reachable")
     };
     // A closed space gives up an archive in its roster, for all members.
-    if context.sequencer.is_some() && context.may_give_up {
+    if context.sequencer.is_some() && context.may_give_up && !are_members(state, nodes) {
         return format!(
             "{step}; only if {they_are} gone for good, have the owner run `osier space replace-server` for the \
              space's server, or `osier space remove-archive` for another archive."

@@ -126,7 +126,7 @@ fn details(
     {
         let before = entries(before);
         let cause = format!(
-            "Another copy of this node's data had {before}, and some of them are missing here; restore that copy if you still have it."
+            "Another copy of this node's data had {before}, and not all of it is here; restore that copy if you still have it."
         );
         causes.insert(0, cause);
     }
