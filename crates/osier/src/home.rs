@@ -188,6 +188,18 @@ impl Home {
         }
     }
 
+    /// `None` if the directory has no usable key.
+    fn node(&self) -> Option<NodeId> {
+        match read_key_copy(&self.key_path()) {
+            Ok(secret) => Some(secret.node_id()),
+            Err(_) => read_small(&self.public_key_path())
+                .ok()?
+                .trim()
+                .parse()
+                .ok(),
+        }
+    }
+
     /// Holds the node's id if the application keeps the key, so that another key is noticed.
     fn public_key_path(&self) -> PathBuf {
         self.dir.join("key.pub")
@@ -265,7 +277,8 @@ impl Home {
         replace: bool,
     ) -> Result<(Restored, OldStore)> {
         self.create()?;
-        let restored = osier_store::restore_and_compare(backup, &self.store_path(), replace)?;
+        let restored =
+            osier_store::restore_and_compare(backup, &self.store_path(), replace, self.node())?;
         if !self.key_path().exists() {
             let mark = self.keyless_restore_path();
             fs::write(&mark, "").map_err(|cause| Error::file("write", &mark, cause))?;

@@ -114,8 +114,8 @@ impl Osier {
         Ok(())
     }
 
-    /// A join stores its topic before it puts the leftover back, and a crash or a full disk may come between. The topic
-    /// must not be open.
+    /// A join stores its topic before it puts the leftover back, and a crash or a full disk may come between. A restore
+    /// leaves the same state (`STO-233`). The topic must not be open.
     pub(crate) async fn finish_interrupted_join(&self, leftover: TopicId) -> Result<()> {
         let store = self.inner.store()?;
         let id = store.leftover(leftover)?.roster_of().unwrap_or(leftover);

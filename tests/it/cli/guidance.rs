@@ -296,7 +296,7 @@ fn a_restore_says_how_the_old_store_compares_with_the_backup() {
     ok(&data, &["topic", "new", "recipes"]);
     ok(&data, &["publish", "recipes", "only here"]);
     restore_says("their only copy: recipes.");
-    restore_says("The backup has all of its history");
+    restore_says("no entry that the backup lacks");
     fs::write(data.join("store.redb"), "these are not pages").unwrap();
     restore_says("Not all of it could be read");
 }

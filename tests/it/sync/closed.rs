@@ -233,6 +233,43 @@ fn a_restored_server_changes_nothing_until_the_owner_names_it_again() {
     assert!(!has(&member, "second"));
 }
 
+/// STO-233.
+#[test]
+fn a_restored_member_keeps_what_it_has_written_while_the_server_was_off() {
+    for role in ["peer", "light"] {
+        let Club { server, owner } = Club::found();
+        let member = Node::start();
+        member.ok(&["space", "join", &invite_of(&owner), "--role", role]);
+        wait_until("the member reads the history", || has(&member, "first"));
+        publish(&member, "early");
+        wait_until("the server has it", || has(&server, "early"));
+        let saved = tempfile::tempdir().unwrap();
+        let backup = arg(&saved.path().join("backup"));
+        member.ok(&["backup", &backup]);
+        let (server, owner) = (server.stop(), owner.stop());
+        publish(&member, "pending");
+
+        let folder = member.stop();
+        crate::support::ok(&folder.path(), &["restore", &backup, "--replace"]);
+        let [server, _owner, member] = [server, owner, folder].map(Node::start_in);
+        wait_until("the server has the pending message", || {
+            has(&server, "pending")
+        });
+        wait_until("the member writes again", || {
+            run(&member.data(), &["publish", "general", "--text", "later"])
+                .status
+                .success()
+        });
+        wait_until("the server has the next one", || has(&server, "later"));
+        assert!(has(&member, "early"), "{role}");
+        assert!(
+            !server.ok(&["status", "general"]).contains("fork"),
+            "{role}"
+        );
+        member.ok(&["check"]);
+    }
+}
+
 /// CLO-2, CLO-11.
 #[test]
 fn a_saved_link_follows_a_space_that_has_moved() {

@@ -47,7 +47,9 @@ fn a_cursor_survives_a_restart_but_not_a_restore() {
     assert_eq!(page(&member, &seen).0, 200);
 
     let member = member.stop();
-    ok(&member.path(), &["restore", &backup, "--replace"]);
+    // From a store that it can read, a restore would keep the member's own entries.
+    std::fs::remove_file(member.path().join("store.redb")).unwrap();
+    ok(&member.path(), &["restore", &backup]);
     let owner = Node::start_in(owner);
     let member = Node::start_in(member);
     owner.publish_lines(TOPIC, &lines("late", 8));

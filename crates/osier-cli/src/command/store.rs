@@ -110,7 +110,7 @@ fn restore_backup(context: &Context, file: &Path, replace: bool) -> Result {
         } else if old.has_more {
             "It has more than the backup, so keep it until the node is complete again"
         } else {
-            "The backup has all of its history"
+            "Its topics have no entry that the backup lacks"
         };
         out.note(format!(
             "the old store is kept as {}. {comparison}",
@@ -119,8 +119,8 @@ fn restore_backup(context: &Context, file: &Path, replace: bool) -> Result {
     }
     if let Some(names) = text::list(old.further_topics.iter().map(|name| text::one_line(name))) {
         out.note(format!(
-            "the backup lacks these topics, and the old store may have their only copy: {names}. Those of a space that the \
-             backup has come back by themselves. Keep the old store until you have joined the others again, or restore it instead"
+            "the backup lacks these topics or spaces, and the old store may have their only copy: {names}. Restore that store \
+             instead, or keep it until they are back and complete. The node joins only the topics of its spaces by itself"
         ));
     }
     if !home.is_initialised() {

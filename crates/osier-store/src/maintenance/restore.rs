@@ -8,7 +8,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use osier_core::StoreId;
+use osier_core::{NodeId, StoreId};
 use redb::{Builder, CompactionMode, StorageBackend, backends::FileBackend};
 
 use crate::{
@@ -45,14 +45,15 @@ pub struct Compacted {
 /// An existing store is an error unless `replace` is set; then it is kept under another name, even
 /// if damaged.
 pub fn restore(from: &Path, to: &Path, replace: bool) -> Result<Restored, StoreError> {
-    restore_and_compare(from, to, replace).map(|(restored, _)| restored)
+    restore_and_compare(from, to, replace, None).map(|(restored, _)| restored)
 }
 
-/// Like [`restore`]. The second result means nothing unless a store was replaced.
+/// Like [`restore`], and keeps what the member `me` has written since the backup. The second result means nothing unless a store was replaced.
 pub fn restore_and_compare(
     from: &Path,
     to: &Path,
     replace: bool,
+    me: Option<NodeId>,
 ) -> Result<(Restored, OldStore), StoreError> {
     let exists = to
         .try_exists()
@@ -61,7 +62,7 @@ pub fn restore_and_compare(
         return Err(StoreError::new("restore", to, already_exists()));
     }
     let part = with_suffix(to, &format!(".restore-{}", std::process::id()));
-    let copied = copy(from, &part, exists.then_some(to))
+    let copied = copy(from, &part, exists.then_some(to), me)
         .map_err(|cause| StoreError::new("restore from", from, cause));
     let installed = copied.and_then(|(bytes, old)| {
         let before =
@@ -96,7 +97,12 @@ pub fn compact(path: &Path) -> Result<Compacted, StoreError> {
 }
 
 /// Copies a store and validates the copy, since the source may be on a read-only disk.
-fn copy(from: &Path, part: &Path, replaced: Option<&Path>) -> Result<(u64, OldStore)> {
+fn copy(
+    from: &Path,
+    part: &Path,
+    replaced: Option<&Path>,
+    me: Option<NodeId>,
+) -> Result<(u64, OldStore)> {
     check_kind(from)?;
     let mut source = File::open(from)?;
     // redb locks ranges, which on Linux a lock on the file does not see. An error means that the file
@@ -119,7 +125,7 @@ fn copy(from: &Path, part: &Path, replaced: Option<&Path>) -> Result<(u64, OldSt
             // The backup lacks everything written after it (`STO-22`).
             note::mark_as_copy(txn)?;
             match &replaced {
-                Some(store) => replaced::remember(&mut Tables::open(txn)?, store),
+                Some(store) => replaced::remember(&mut Tables::open(txn)?, store, me),
                 None => Ok(OldStore::default()),
             }
         })

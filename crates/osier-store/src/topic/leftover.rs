@@ -17,7 +17,7 @@ use crate::{
     maintenance::scrub::UNSCRUBBED,
     schema,
     schema::{
-        Tables, key,
+        Blob, Fixed, Tables, key,
         table::{Scan, remove_each},
     },
 };
@@ -103,13 +103,9 @@ impl Store {
     ) -> Result<(), StoreError> {
         self.change_leftover(topic, |tables, leftover| {
             leftover.erases = erases;
-            entries.iter().try_for_each(|entry| {
-                tables.leftover_entry.insert(
-                    &leftover.next_key(topic),
-                    encode_canonical(entry).as_slice(),
-                )?;
-                Ok(())
-            })
+            entries
+                .iter()
+                .try_for_each(|entry| leftover.push(&mut tables.leftover_entry, topic, entry))
         })
     }
 
@@ -120,10 +116,7 @@ impl Store {
             let no = tables.number_or_unknown(&topic)?;
             for lsn in tables.log.keys(key::prefix(no))? {
                 if let Some(entry) = tables.local_entry_at(no, lsn?)? {
-                    tables.leftover_entry.insert(
-                        &leftover.next_key(topic),
-                        encode_canonical(&entry).as_slice(),
-                    )?;
+                    leftover.push(&mut tables.leftover_entry, topic, &entry)?;
                 }
             }
             leftover.ticket = ticket.closed_space().is_none().then(|| ticket.to_string());
@@ -156,22 +149,7 @@ impl Store {
             }
             let mut leftover = before.transpose()?.unwrap_or_default();
             change(tables, &mut leftover)?;
-            let Leftover {
-                entries,
-                ticket,
-                recovery_link,
-                erases,
-                roster,
-            } = leftover;
-            remove_each(
-                &mut tables.leftover_entry,
-                entry_key(topic, entries)..=entry_key(topic, u64::MAX),
-            )?;
-            if entries > 0 || recovery_link.is_some() || roster.is_some() {
-                let row = encode_canonical(&(entries, ticket, recovery_link, erases, roster));
-                tables.leftover.insert(topic.as_bytes(), row.as_slice())?;
-            }
-            Ok(())
+            leftover.put(tables, topic)
         })
     }
 
@@ -283,11 +261,52 @@ impl Leftover {
         self.roster.as_ref().map(|roster| roster.space)
     }
 
-    /// Counts one more entry.
-    fn next_key(&mut self, topic: TopicId) -> [u8; 40] {
+    fn push(
+        &mut self,
+        table: &mut redb::Table<'_, Fixed<40>, Blob>,
+        topic: TopicId,
+        entry: &WireEntry,
+    ) -> Result<()> {
+        let row = encode_canonical(entry);
+        table.insert(&entry_key(topic, self.entries), row.as_slice())?;
         self.entries += 1;
-        entry_key(topic, self.entries - 1)
+        Ok(())
     }
+
+    /// Writes no row if nothing is kept.
+    fn put(self, tables: &mut Tables<'_>, topic: TopicId) -> Result<()> {
+        let Self {
+            entries,
+            ticket,
+            recovery_link,
+            erases,
+            roster,
+        } = self;
+        remove_each(
+            &mut tables.leftover_entry,
+            entry_key(topic, entries)..=entry_key(topic, u64::MAX),
+        )?;
+        if entries > 0 || recovery_link.is_some() || roster.is_some() {
+            let row = encode_canonical(&(entries, ticket, recovery_link, erases, roster));
+            tables.leftover.insert(topic.as_bytes(), row.as_slice())?;
+        }
+        Ok(())
+    }
+}
+
+/// Adds to a topic's leftover during a restore. The next start puts the entries into the topic, if the store has that.
+pub(super) fn extend(
+    tables: &mut Tables<'_>,
+    topic: TopicId,
+    entries: impl Iterator<Item = WireEntry>,
+) -> Result<()> {
+    let row = tables.leftover.get(topic.as_bytes())?;
+    let kept = row.map(|row| Leftover::decode(row.value()));
+    let mut leftover = kept.transpose()?.unwrap_or_default();
+    for entry in entries {
+        leftover.push(&mut tables.leftover_entry, topic, &entry)?;
+    }
+    leftover.put(tables, topic)
 }
 
 /// A roster is a leftover of its own, so that discarding the space's recovery link spares it.

@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 
 use osier_core::{
-    ReplacedLog, ReplacedStore, Tips, TopicId, decode_canonical, encode_canonical,
-    limit::CHECKPOINT_TIPS_MAX,
+    EntryHash, KeyCache, NodeId, ReplacedLog, ReplacedStore, Role, SignedEntry, Tips, TopicId,
+    WireEntry, decode_canonical, encode_canonical, limit::CHECKPOINT_TIPS_MAX,
 };
 use osier_view::{Lsn, View};
 use redb::ReadableTable;
 
+use super::leftover;
 use crate::{
     error::{Cause, Result, catch_corruption},
     log,
@@ -24,52 +25,73 @@ const PREFIX: &str = "replaced ";
 pub struct OldStore {
     /// Whether all of it could be compared. If not, it may have more than the other fields say.
     pub is_readable: bool,
-    /// Whether it has entries or changes to a roster that the backup lacks.
+    /// Whether it has entries, changes to a roster or leftovers that the backup lacks.
     pub has_more: bool,
-    /// The names of its topics that have entries, and that the backup lacks altogether.
+    /// The names of its topics and spaces that are not empty, and that the backup lacks altogether.
     pub further_topics: Vec<String>,
+}
+
+/// One topic of a replaced store.
+struct ReplacedTopic {
+    /// Those that it remembers, and then itself.
+    stores: Vec<ReplacedStore>,
+    has_more: bool,
+    /// Set if the backup lacks the topic.
+    further_name: Option<String>,
+    /// A member's own entries that the backup lacks. It announces nothing, so no node would wait for them.
+    own: Vec<EntryHash>,
 }
 
 #[cfg(any(test, feature = "testing"))]
 impl Store {
-    /// Leaves the same rows as a restore over `replaced`.
+    /// Leaves the same rows as a restore over `replaced` that does not know its node.
     pub fn mark_replacing(&self, replaced: &Self) -> Result<OldStore, crate::StoreError> {
-        self.write("restore", |txn| remember(&mut txn.tables, replaced))
+        self.write("restore", |txn| remember(&mut txn.tables, replaced, None))
     }
 }
 
-/// Skips what cannot be read of `replaced`, because damage is the usual reason for a restore.
-pub(crate) fn remember(restored: &mut Tables<'_>, replaced: &Store) -> Result<OldStore> {
+/// Skips what cannot be read of `replaced`, because damage is the usual reason for a restore. `me` is the node, if known.
+pub(crate) fn remember(
+    restored: &mut Tables<'_>,
+    replaced: &Store,
+    me: Option<NodeId>,
+) -> Result<OldStore> {
     // No engine has seen these. Their topics may be in neither store, and be joined again later.
     for (name, row) in try_read(replaced, unread_rows).unwrap_or_default() {
         restored.meta.insert(name.as_str(), row.as_slice())?;
     }
 
+    let has_more = try_read(replaced, |tables| has_further_leftover(tables, restored));
     let topics = try_read(replaced, ReadTables::numbers);
     let mut old = OldStore {
-        is_readable: topics.is_some(),
-        ..OldStore::default()
+        is_readable: topics.is_some() && has_more.is_some(),
+        has_more: has_more == Some(true),
+        further_topics: Vec::new(),
     };
     for (topic, no) in topics.unwrap_or_default() {
         let found = try_read(replaced, |tables| {
-            let stores = describe((replaced, tables), (topic, no), restored)?;
-            Ok((stores, tables.ticket(no)?))
+            read_topic((replaced, tables), (topic, no), restored, me)
         });
-        let Some(((earlier, store), ticket)) = found else {
+        let Some(found) = found else {
             old.is_readable = false;
             continue;
         };
-        let restored_no = restored.number_or_unknown(&topic)?;
-        let journal = restored.roster.keys::<Lsn>(key::prefix(restored_no))?;
-        old.has_more |= store.log.is_some() || store.roster.len() > journal.count();
-        if store.last > 0 && restored.record(restored_no)?.is_none() {
-            old.has_more = true;
-            let name = ticket.map(|ticket| ticket.name().to_owned());
-            old.further_topics.extend(name);
-        }
+        old.has_more |= found.has_more;
+        old.further_topics.extend(found.further_name);
+        restored.meta.insert(
+            name(topic).as_str(),
+            encode_canonical(&found.stores).as_slice(),
+        )?;
 
-        let row = encode_canonical(&[earlier, vec![store]].concat());
-        restored.meta.insert(name(topic).as_str(), row.as_slice())?;
+        let mut keys = KeyCache::default();
+        let own = found.own.into_iter().filter_map(|hash| {
+            let entry = try_read(replaced, |tables| {
+                verified_entry(tables, no, &hash, &mut keys)
+            });
+            old.is_readable &= entry.is_some();
+            entry.flatten()
+        });
+        leftover::extend(restored, topic, own)?;
     }
     Ok(old)
 }
@@ -107,44 +129,105 @@ fn unread_rows(tables: &ReadTables) -> Result<Vec<(String, Vec<u8>)>> {
     Ok(rows)
 }
 
-/// The stores that `replaced` remembers for a topic, and that one itself.
-fn describe(
+fn has_further_leftover(tables: &ReadTables, restored: &Tables<'_>) -> Result<bool> {
+    for row in tables.leftover.iter()? {
+        let (topic, row) = row?;
+        if restored
+            .leftover
+            .get(topic.value())?
+            .is_none_or(|kept| kept.value() != row.value())
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+fn read_topic(
     (replaced, tables): (&Store, &ReadTables),
     (topic, no): (TopicId, TopicNo),
     restored: &Tables<'_>,
-) -> Result<(Vec<ReplacedStore>, ReplacedStore)> {
+    me: Option<NodeId>,
+) -> Result<ReplacedTopic> {
+    let restored_no = restored.number_or_unknown(&topic)?;
     let notes = replaced.notes(topic).map_err(|error| error.reason)?;
     let view = replaced.snapshot(topic).map_err(|error| error.reason)?;
-    let roster = replaced.roster_journal(topic);
+    let roster = replaced
+        .roster_journal(topic)
+        .map_err(|error| error.reason)?;
     let summary = view.summary();
+    let has_more_entries = has_more_entries((tables, no), (restored, restored_no))?;
+    let has_more = has_more_entries
+        || roster.len()
+            > restored
+                .roster
+                .keys::<Lsn>(key::prefix(restored_no))?
+                .count();
+
     let mut log = None;
-    if summary.coverage.is_complete() && has_more((tables, no), restored, topic)? {
+    if has_more_entries && summary.coverage.is_complete() {
         log = Some(ReplacedLog {
             set: summary.set,
             state: summary.state,
             tips: tips(tables, no)?,
         });
     }
-
-    let store = ReplacedStore {
+    let mut stores = notes.replaced;
+    stores.push(ReplacedStore {
         id: notes.restored_id.unwrap_or(replaced.id()),
         ledger: notes.ledger,
         runs: notes.runs,
         declared: notes.completeness.and_then(|record| record.declared),
         last: view.point().last.get(),
         log,
-        roster: roster.map_err(|error| error.reason)?,
+        roster,
+    });
+
+    let is_member = tables
+        .record(no)?
+        .is_some_and(|record| record.role != Role::Archive);
+    let mut own = Vec::new();
+    if let Some(me) = me.filter(|_| is_member && has_more_entries) {
+        let chain = view.chain(&me, None, usize::MAX);
+        for (_, hash) in chain.map_err(|_| Cause::Damaged("a chain"))? {
+            if restored.find(restored_no, &hash)?.is_none() {
+                own.push(hash);
+            }
+        }
+    }
+    let is_further = has_more && restored.record(restored_no)?.is_none();
+    let ticket = tables.ticket(no)?.filter(|_| is_further);
+    Ok(ReplacedTopic {
+        stores,
+        has_more,
+        further_name: ticket.map(|ticket| ticket.name().to_owned()),
+        own,
+    })
+}
+
+/// `None` if it is offloaded.
+fn verified_entry(
+    tables: &ReadTables,
+    no: TopicNo,
+    hash: &EntryHash,
+    keys: &mut KeyCache,
+) -> Result<Option<WireEntry>> {
+    let position = tables.find(no, hash)?.ok_or(Cause::Damaged("a chain"))?;
+    let Some(wire) = tables.local_entry_at(no, position)? else {
+        return Ok(None);
     };
-    Ok((notes.replaced, store))
+    let entry = SignedEntry::parse(wire).map_err(Cause::invalid)?;
+    let entry = entry
+        .verify(keys)
+        .map_err(|_| Cause::Damaged("a signature"))?;
+    Ok(Some(entry.to_wire()))
 }
 
 /// Whether a log has an entry that the restored store lacks. That is most likely the newest.
-fn has_more(
+fn has_more_entries(
     (tables, no): (&ReadTables, TopicNo),
-    restored: &Tables<'_>,
-    topic: TopicId,
+    (restored, restored_no): (&Tables<'_>, TopicNo),
 ) -> Result<bool> {
-    let restored_no = restored.number_or_unknown(&topic)?;
     for row in tables.log.scan(key::prefix(no))?.rev() {
         let hash = log::hash(row?.1.value())?;
         if restored.find(restored_no, &hash)?.is_none() {
