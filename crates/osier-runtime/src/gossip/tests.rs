@@ -15,7 +15,7 @@ use tokio::{
 use super::*;
 use crate::{
     config::NodeConfig,
-    limit::GOSSIP_SPARE_AFTER,
+    limit::{GOSSIP_BYTES_WAITING_MAX, GOSSIP_SPARE_AFTER},
     net::{Bound, GOSSIP_ALPN, bind, node_id},
 };
 
@@ -245,10 +245,13 @@ async fn a_stalled_neighbor_does_not_block_other_peers() {
 
     two.join(&[&one]);
     two.neighbor().await;
-    for n in 0..2 * GOSSIP_FRAMES_WAITING_MAX {
-        one.say(&[&n.to_be_bytes()[..], &[0; 100]].concat());
+    // Large messages fill the queue before the stalled neighbour is disconnected, also on a slow machine.
+    let padding = [0; 3_000];
+    for n in 0..2 * GOSSIP_BYTES_WAITING_MAX / padding.len() {
+        let message = [&n.to_be_bytes()[..], &padding].concat();
+        one.say(&message);
         if n % 100 == 0 {
-            two.hear(&[&n.to_be_bytes()[..], &[0; 100]].concat()).await;
+            two.hear(&message).await;
         }
     }
     one.say(b"last");
