@@ -246,11 +246,22 @@ fn a_restored_member_keeps_what_it_has_written_while_the_server_was_off() {
         let saved = tempfile::tempdir().unwrap();
         let backup = arg(&saved.path().join("backup"));
         member.ok(&["backup", &backup]);
+        owner.ok(&["space", "topic", "club", "newer"]);
+        let has_written = || {
+            run(&member.data(), &["publish", "newer", "--text", "one"])
+                .status
+                .success()
+        };
+        wait_until("the member has the newer topic", has_written);
         let (server, owner) = (server.stop(), owner.stop());
         publish(&member, "pending");
+        member.ok(&["publish", "newer", "--text", "two"]);
 
+        // The second restore replaces a store that has never been opened.
         let folder = member.stop();
-        crate::support::ok(&folder.path(), &["restore", &backup, "--replace"]);
+        for _ in 0..2 {
+            crate::support::ok(&folder.path(), &["restore", &backup, "--replace"]);
+        }
         let [server, _owner, member] = [server, owner, folder].map(Node::start_in);
         wait_until("the server has the pending message", || {
             has(&server, "pending")
@@ -261,6 +272,9 @@ fn a_restored_member_keeps_what_it_has_written_while_the_server_was_off() {
                 .success()
         });
         wait_until("the server has the next one", || has(&server, "later"));
+        wait_until("the server has what the newer topic had", || {
+            server.ok(&["export", "newer"]).contains("two")
+        });
         assert!(has(&member, "early"), "{role}");
         assert!(
             !server.ok(&["status", "general"]).contains("fork"),
@@ -268,6 +282,30 @@ fn a_restored_member_keeps_what_it_has_written_while_the_server_was_off() {
         );
         member.ok(&["check"]);
     }
+}
+
+/// STO-233.
+#[test]
+fn a_removed_member_that_is_restored_still_delivers_its_messages_on_its_return() {
+    let club = Club::found();
+    let member = club.admit();
+    let id = roster(&member)["me"].as_str().unwrap().to_owned();
+    let saved = tempfile::tempdir().unwrap();
+    let backup = arg(&saved.path().join("backup"));
+    member.ok(&["backup", &backup]);
+    let folder = member.stop();
+    crate::support::ok(&folder.path(), &["publish", "general", "--text", "late"]);
+    club.owner.ok(&["space", "remove-member", "club", &id]);
+    let member = Node::start_in(folder);
+    member.until_state("general", |state| state["status"]["undelivered"] == 1);
+
+    let folder = member.stop();
+    crate::support::ok(&folder.path(), &["restore", &backup, "--replace"]);
+    let member = Node::start_in(folder);
+    member.until_state("general", |state| state["status"]["undelivered"] == 1);
+    assert!(!has(&club.server, "late"));
+    member.ok(&["space", "join", &invite_of(&club.owner)]);
+    wait_until("the server has the message", || has(&club.server, "late"));
 }
 
 /// CLO-2, CLO-11.

@@ -17,7 +17,7 @@ use crate::{
     maintenance::scrub::UNSCRUBBED,
     schema,
     schema::{
-        Blob, Fixed, Tables, key,
+        Blob, Fixed, ReadTables, Tables, key,
         table::{Scan, remove_each},
     },
 };
@@ -256,12 +256,18 @@ impl Leftover {
         })
     }
 
+    /// Removes the row, but not its entries. [`Self::put`] must follow.
+    pub(super) fn take(tables: &mut Tables<'_>, topic: TopicId) -> Result<Self> {
+        let row = tables.leftover.remove(topic.as_bytes())?;
+        row.map_or_else(|| Ok(Self::default()), |row| Self::decode(row.value()))
+    }
+
     /// The closed space whose roster this is.
     pub fn roster_of(&self) -> Option<TopicId> {
         self.roster.as_ref().map(|roster| roster.space)
     }
 
-    fn push(
+    pub(super) fn push(
         &mut self,
         table: &mut redb::Table<'_, Fixed<40>, Blob>,
         topic: TopicId,
@@ -274,7 +280,7 @@ impl Leftover {
     }
 
     /// Writes no row if nothing is kept.
-    fn put(self, tables: &mut Tables<'_>, topic: TopicId) -> Result<()> {
+    pub(super) fn put(self, tables: &mut Tables<'_>, topic: TopicId) -> Result<()> {
         let Self {
             entries,
             ticket,
@@ -294,19 +300,10 @@ impl Leftover {
     }
 }
 
-/// Adds to a topic's leftover during a restore. The next start puts the entries into the topic, if the store has that.
-pub(super) fn extend(
-    tables: &mut Tables<'_>,
-    topic: TopicId,
-    entries: impl Iterator<Item = WireEntry>,
-) -> Result<()> {
-    let row = tables.leftover.get(topic.as_bytes())?;
-    let kept = row.map(|row| Leftover::decode(row.value()));
-    let mut leftover = kept.transpose()?.unwrap_or_default();
-    for entry in entries {
-        leftover.push(&mut tables.leftover_entry, topic, &entry)?;
-    }
-    leftover.put(tables, topic)
+pub(super) fn entry_at(tables: &ReadTables, topic: TopicId, index: u64) -> Result<WireEntry> {
+    let row = tables.leftover_entry.get(&entry_key(topic, index))?;
+    let row = row.ok_or(Cause::Damaged("a leftover"))?;
+    decode_canonical("leftover_entry row", row.value(), usize::MAX).map_err(Cause::invalid)
 }
 
 /// A roster is a leftover of its own, so that discarding the space's recovery link spares it.

@@ -1,15 +1,16 @@
 //! What a restore remembers of the store that it replaces (`STO-233`).
 
+mod last_copies;
+
 use std::collections::BTreeSet;
 
 use osier_core::{
-    EntryHash, KeyCache, NodeId, ReplacedLog, ReplacedStore, Role, SignedEntry, Tips, TopicId,
-    WireEntry, decode_canonical, encode_canonical, limit::CHECKPOINT_TIPS_MAX,
+    NodeId, ReplacedLog, ReplacedStore, Tips, TopicId, decode_canonical, encode_canonical,
+    limit::CHECKPOINT_TIPS_MAX,
 };
 use osier_view::{Lsn, View};
 use redb::ReadableTable;
 
-use super::leftover;
 use crate::{
     error::{Cause, Result, catch_corruption},
     log,
@@ -25,7 +26,7 @@ const PREFIX: &str = "replaced ";
 pub struct OldStore {
     /// Whether all of it could be compared. If not, it may have more than the other fields say.
     pub is_readable: bool,
-    /// Whether it has entries, changes to a roster or leftovers that the backup lacks.
+    /// Whether it has entries or changes to a roster that the backup lacks.
     pub has_more: bool,
     /// The names of its topics and spaces that are not empty, and that the backup lacks altogether.
     pub further_topics: Vec<String>,
@@ -38,8 +39,6 @@ struct ReplacedTopic {
     has_more: bool,
     /// Set if the backup lacks the topic.
     further_name: Option<String>,
-    /// A member's own entries that the backup lacks. It announces nothing, so no node would wait for them.
-    own: Vec<EntryHash>,
 }
 
 #[cfg(any(test, feature = "testing"))]
@@ -61,16 +60,14 @@ pub(crate) fn remember(
         restored.meta.insert(name.as_str(), row.as_slice())?;
     }
 
-    let has_more = try_read(replaced, |tables| has_further_leftover(tables, restored));
     let topics = try_read(replaced, ReadTables::numbers);
     let mut old = OldStore {
-        is_readable: topics.is_some() && has_more.is_some(),
-        has_more: has_more == Some(true),
-        further_topics: Vec::new(),
+        is_readable: last_copies::keep_leftovers(restored, replaced)? && topics.is_some(),
+        ..OldStore::default()
     };
     for (topic, no) in topics.unwrap_or_default() {
         let found = try_read(replaced, |tables| {
-            read_topic((replaced, tables), (topic, no), restored, me)
+            read_topic((replaced, tables), (topic, no), restored)
         });
         let Some(found) = found else {
             old.is_readable = false;
@@ -82,16 +79,9 @@ pub(crate) fn remember(
             name(topic).as_str(),
             encode_canonical(&found.stores).as_slice(),
         )?;
-
-        let mut keys = KeyCache::default();
-        let own = found.own.into_iter().filter_map(|hash| {
-            let entry = try_read(replaced, |tables| {
-                verified_entry(tables, no, &hash, &mut keys)
-            });
-            old.is_readable &= entry.is_some();
-            entry.flatten()
-        });
-        leftover::extend(restored, topic, own)?;
+        if let Some(me) = me {
+            old.is_readable &= last_copies::keep_own(restored, replaced, topic, me)?;
+        }
     }
     Ok(old)
 }
@@ -129,25 +119,10 @@ fn unread_rows(tables: &ReadTables) -> Result<Vec<(String, Vec<u8>)>> {
     Ok(rows)
 }
 
-fn has_further_leftover(tables: &ReadTables, restored: &Tables<'_>) -> Result<bool> {
-    for row in tables.leftover.iter()? {
-        let (topic, row) = row?;
-        if restored
-            .leftover
-            .get(topic.value())?
-            .is_none_or(|kept| kept.value() != row.value())
-        {
-            return Ok(true);
-        }
-    }
-    Ok(false)
-}
-
 fn read_topic(
     (replaced, tables): (&Store, &ReadTables),
     (topic, no): (TopicId, TopicNo),
     restored: &Tables<'_>,
-    me: Option<NodeId>,
 ) -> Result<ReplacedTopic> {
     let restored_no = restored.number_or_unknown(&topic)?;
     let notes = replaced.notes(topic).map_err(|error| error.reason)?;
@@ -183,44 +158,13 @@ fn read_topic(
         roster,
     });
 
-    let is_member = tables
-        .record(no)?
-        .is_some_and(|record| record.role != Role::Archive);
-    let mut own = Vec::new();
-    if let Some(me) = me.filter(|_| is_member && has_more_entries) {
-        let chain = view.chain(&me, None, usize::MAX);
-        for (_, hash) in chain.map_err(|_| Cause::Damaged("a chain"))? {
-            if restored.find(restored_no, &hash)?.is_none() {
-                own.push(hash);
-            }
-        }
-    }
     let is_further = has_more && restored.record(restored_no)?.is_none();
     let ticket = tables.ticket(no)?.filter(|_| is_further);
     Ok(ReplacedTopic {
         stores,
         has_more,
         further_name: ticket.map(|ticket| ticket.name().to_owned()),
-        own,
     })
-}
-
-/// `None` if it is offloaded.
-fn verified_entry(
-    tables: &ReadTables,
-    no: TopicNo,
-    hash: &EntryHash,
-    keys: &mut KeyCache,
-) -> Result<Option<WireEntry>> {
-    let position = tables.find(no, hash)?.ok_or(Cause::Damaged("a chain"))?;
-    let Some(wire) = tables.local_entry_at(no, position)? else {
-        return Ok(None);
-    };
-    let entry = SignedEntry::parse(wire).map_err(Cause::invalid)?;
-    let entry = entry
-        .verify(keys)
-        .map_err(|_| Cause::Damaged("a signature"))?;
-    Ok(Some(entry.to_wire()))
 }
 
 /// Whether a log has an entry that the restored store lacks. That is most likely the newest.

@@ -206,7 +206,10 @@ impl Osier {
         }
         let running = self.inner.running();
         let id = ticket.topic();
-        if known.is_none() && self.inner.has_left(id)? {
+        // A restore keeps entries of topics that this node has never left (`STO-233`).
+        if known.is_none()
+            && (self.inner.has_left(id)? || self.inner.store()?.leftover(id)?.entries > 0)
+        {
             let ticket = ticket.clone();
             let store = self.inner.store()?;
             let record = record.clone();
