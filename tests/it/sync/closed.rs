@@ -293,8 +293,15 @@ fn a_removed_member_that_is_restored_still_delivers_its_messages_on_its_return()
     let saved = tempfile::tempdir().unwrap();
     let backup = arg(&saved.path().join("backup"));
     member.ok(&["backup", &backup]);
+    club.owner.ok(&["space", "topic", "club", "newer"]);
+    let has_topic = || run(&member.data(), &["status", "newer"]).status.success();
+    wait_until("the member has the newer topic", has_topic);
     let folder = member.stop();
     crate::support::ok(&folder.path(), &["publish", "general", "--text", "late"]);
+    // It is the device's own, so its retraction must not hold up the return.
+    let typo = crate::support::ok(&folder.path(), &["publish", "newer", "--text", "typo"]);
+    let hash = typo.split_whitespace().last().unwrap();
+    crate::support::ok(&folder.path(), &["retract", "newer", hash]);
     club.owner.ok(&["space", "remove-member", "club", &id]);
     let member = Node::start_in(folder);
     member.until_state("general", |state| state["status"]["undelivered"] == 1);

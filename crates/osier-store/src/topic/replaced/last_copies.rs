@@ -2,6 +2,8 @@
 //!
 //! Each function returns whether it could read everything. Entries are verified, because that store may be damaged.
 
+use std::collections::BTreeSet;
+
 use osier_core::{
     Entry, EntryHash, Head, KeyCache, NodeId, Retraction, Role, Seq, SignedEntry, TopicId,
     Verified, WireEntry,
@@ -20,6 +22,15 @@ use crate::{
 enum Place {
     Log(EntryHash),
     Quarantine(Head),
+}
+
+impl Place {
+    const fn hash(&self) -> EntryHash {
+        match self {
+            Self::Log(hash) => *hash,
+            Self::Quarantine(head) => head.hash,
+        }
+    }
 }
 
 /// The replaced store's leftovers are newer than those of the backup, and take their places.
@@ -68,7 +79,7 @@ pub(super) fn keep_own(
         let space = tables
             .ticket(tables.number_or_unknown(&topic)?)?
             .and_then(|ticket| ticket.closed_space());
-        Ok((own_places((replaced, tables), restored, topic, me)?, space))
+        Ok((own_places((replaced, tables), topic, me)?, space))
     });
     let Some((places, space)) = found else {
         return Ok(false);
@@ -76,7 +87,12 @@ pub(super) fn keep_own(
     let mut kept = Leftover::take(restored, topic)?;
     let mut keys = KeyCache::default();
     let mut is_readable = true;
+    let own: BTreeSet<EntryHash> = places.iter().map(Place::hash).collect();
+    let no = restored.number_or_unknown(&topic)?;
     for place in places {
+        if restored.find(no, &place.hash())?.is_some() {
+            continue;
+        }
         let entry = try_read(replaced, |_| {
             let view = replaced.snapshot(topic).map_err(|error| error.reason)?;
             let wire = match &place {
@@ -90,8 +106,10 @@ pub(super) fn keep_own(
             is_readable = false;
             continue;
         };
-        // A thief may have written it, so a return to the space must ask first (`CLO-17`).
-        if let (Some(space), Some(retraction)) = (space, Retraction::of(&entry)) {
+        // A thief may have retracted what other devices wrote, so a return to the space must ask first (`CLO-17`).
+        if let (Some(space), Some(retraction)) = (space, Retraction::of(&entry))
+            && !own.contains(&retraction.target())
+        {
             let (_, targets) = kept.erases.get_or_insert((space, Vec::new()));
             targets.push(retraction.target());
         }
@@ -103,7 +121,6 @@ pub(super) fn keep_own(
 
 fn own_places(
     (replaced, tables): (&Store, &ReadTables),
-    restored: &Tables<'_>,
     topic: TopicId,
     me: NodeId,
 ) -> Result<Vec<Place>> {
@@ -112,19 +129,12 @@ fn own_places(
         return Ok(Vec::new());
     }
     let view = replaced.snapshot(topic).map_err(|error| error.reason)?;
-    let no = restored.number_or_unknown(&topic)?;
-    let mut places = Vec::new();
-    for (_, hash) in view.chain(&me, None, usize::MAX).map_err(damaged)? {
-        if restored.find(no, &hash)?.is_none() {
-            places.push(Place::Log(hash));
-        }
-    }
-    for head in view.quarantined_chain(&me, Seq::FIRST).map_err(damaged)? {
-        if restored.find(no, &head.hash)?.is_none() {
-            places.push(Place::Quarantine(head));
-        }
-    }
-    Ok(places)
+    let chain = view.chain(&me, None, usize::MAX).map_err(damaged)?;
+    let quarantined = view.quarantined_chain(&me, Seq::FIRST).map_err(damaged)?;
+    let logged = chain.into_iter().map(|(_, hash)| Place::Log(hash));
+    Ok(logged
+        .chain(quarantined.into_iter().map(Place::Quarantine))
+        .collect())
 }
 
 fn verify(wire: WireEntry, keys: &mut KeyCache) -> Result<Verified<Entry>> {
