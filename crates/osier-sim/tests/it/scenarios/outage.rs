@@ -4,7 +4,9 @@ use osier_core::{Control, Role};
 use osier_sim::{Action, Damage, NodeSpec, SEC};
 use osier_status::TopicPhase;
 
-use super::support::{entries, no_violation, phase, reaches, start_all, tuned, world};
+use super::support::{
+    entries, no_violation, phase, publish_grant, reaches, start_all, tuned, world,
+};
 
 const OWNER: usize = 0;
 const READER: usize = 1;
@@ -14,12 +16,7 @@ const READER: usize = 1;
 fn a_bucket_may_be_withdrawn_while_it_is_read() {
     let mut world = tuned(vec![NodeSpec::archive(); 2], |knobs| knobs.buckets = 1);
     start_all(&mut world);
-    let grant = Control::Grant {
-        node: world.node_id(READER),
-        rank: 100,
-        role: Role::Archive,
-    };
-    world.publish_control(OWNER, 0, &grant);
+    publish_grant(&mut world, READER, 100, Role::Archive);
     world.run_for(10 * SEC);
     world.stop(READER);
     let writer = world.node_id(OWNER);

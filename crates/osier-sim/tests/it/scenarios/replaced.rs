@@ -1,10 +1,10 @@
 //! A restore over a store that is readable, and has run while nobody was watching (`STO-233`).
 
-use osier_core::{Control, Role};
+use osier_core::Role;
 use osier_sim::{Action, NodeSpec, SEC, World};
 use osier_status::NextStep;
 
-use super::support::{entries, made, no_violation, running, start_all, write};
+use super::support::{entries, made, no_violation, publish_grant, running, start_all, write};
 
 const OWNER: usize = 0;
 const ARCHIVE: usize = 1;
@@ -16,12 +16,7 @@ fn stopped(members: usize) -> World {
     specs.extend(vec![NodeSpec::replay(1_000); members]);
     let mut world = made(specs, &[OWNER, ARCHIVE], |knobs| knobs.replaces = 1);
     start_all(&mut world);
-    let grant = Control::Grant {
-        node: world.node_id(ARCHIVE),
-        rank: 100,
-        role: Role::Archive,
-    };
-    world.publish_control(OWNER, 0, &grant);
+    publish_grant(&mut world, ARCHIVE, 100, Role::Archive);
     world.run_for(70 * SEC);
     world.act(&Action::BackUp { node: OWNER });
     world.stop(OWNER);
