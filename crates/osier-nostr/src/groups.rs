@@ -246,6 +246,13 @@ pub fn timeline_filter(id: &str) -> Filter {
     Filter::default().with_tag(H, [id])
 }
 
+/// Matches the lists that say whether these groups are private.
+pub fn descriptions_filter<'i>(ids: impl IntoIterator<Item = &'i str>) -> Filter {
+    Filter::default()
+        .with_kinds([kind::METADATA])
+        .with_tag(D, ids)
+}
+
 fn group_tag(id: &str) -> Tag {
     tag("h", &[id])
 }

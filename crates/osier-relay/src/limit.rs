@@ -299,6 +299,9 @@ pub const MIRROR_BACKOFF: Duration = Duration::from_secs(1);
 /// Retries without progress before the events count as rejected.
 pub const MIRROR_RETRIES_MAX: u32 = 7;
 
+/// The longest id of another relay's group that is remembered. Relays limit an id to far less.
+pub const GROUP_ID_BYTES_MAX: usize = 256;
+
 /// Ids per request.
 pub const MIRROR_IDS: usize = 200;
 

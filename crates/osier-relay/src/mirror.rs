@@ -7,6 +7,7 @@
 
 mod compare;
 mod count;
+mod descriptions;
 mod error;
 mod fetch;
 mod follow;
@@ -162,6 +163,8 @@ struct Transfer<'a> {
     viewer: Viewer,
     /// Whether a push must leave out what may belong to a private group.
     guards_groups: bool,
+    /// The groups whose descriptions the relay was asked for.
+    asked_groups: BTreeSet<String>,
     /// The size of the smallest event that has cost the connection.
     too_large: usize,
     report: TransferReport,
@@ -185,6 +188,7 @@ impl<'a> Transfer<'a> {
         }
         Ok(Self {
             guards_groups,
+            asked_groups: BTreeSet::new(),
             too_large: usize::MAX,
             mirror,
             target,

@@ -6,7 +6,7 @@ use std::{
     fs,
     io::Write,
     net::TcpListener,
-    process::{Child, Stdio},
+    process::{Child, Command, Stdio},
     thread,
     time::{Duration, Instant},
 };
@@ -32,12 +32,15 @@ const GROUPS: (&str, &str) = ("OSIER_RELAY_GROUPS", "true");
 const ADMIN: u8 = 1;
 
 /// A command that runs beside the test, and is killed when dropped.
-struct Background(Child);
+pub(super) struct Background(Child);
 
 impl Background {
     fn start(node: &Node, args: &[&str]) -> Self {
-        let mut command = osier(&node.data());
-        command.args(args).stdin(Stdio::piped());
+        Self::of(osier(&node.data()).args(args))
+    }
+
+    pub(super) fn of(command: &mut Command) -> Self {
+        command.stdin(Stdio::piped());
         Self(command.stdout(Stdio::null()).spawn().expect("osier starts"))
     }
 }

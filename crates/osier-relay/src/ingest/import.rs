@@ -218,8 +218,8 @@ impl Importer {
         };
         let mut imported = Imported::default();
         let all: Vec<Numbered<&[u8]>> = (0..).zip(lines.split(|byte| *byte == b'\n')).collect();
-        let serves_group_events = event_source.may_have_private_groups()
-            && tokio::task::block_in_place(|| self.survey_groups(&all));
+        let serves_group_events =
+            tokio::task::block_in_place(|| self.survey_groups(&all, event_source));
         for batch in all.chunks(limit::APPEND_EVENTS_MAX) {
             let mut batch = tokio::task::block_in_place(|| self.verify(batch, event_source));
             if serves_group_events {
@@ -258,14 +258,26 @@ impl Importer {
         names_group && !(gate.groups().is_some() && gate.is_in_hosted_group(event))
     }
 
-    /// Notes the groups that the lines describe as private. Returns whether this node would show any group's events to everybody.
-    fn survey_groups(&self, lines: &[Numbered<&[u8]>]) -> bool {
+    /// Whether the source may have private groups, and this node would show their events to everybody.
+    pub(crate) fn would_publish_groups(&self, event_source: EventSource<'_>) -> bool {
         let gate = &self.index.db().settings().gate;
-        if gate.groups().is_some() || gate.hosted_elsewhere().is_known() {
+        event_source.may_have_private_groups()
+            && gate.groups().is_none()
+            && !gate.hosted_elsewhere().is_known()
+    }
+
+    pub(crate) fn note_private_groups<'l>(&self, lines: impl Iterator<Item = &'l [u8]>) {
+        self.private_groups.learn(Survey::of(lines));
+    }
+
+    /// Notes the groups that the lines describe as private. Returns whether their events must be refused.
+    fn survey_groups(&self, lines: &[Numbered<&[u8]>], event_source: EventSource<'_>) -> bool {
+        if !self.would_publish_groups(event_source) {
             return false;
         }
         let survey = Survey::of(lines.iter().map(|(_, line)| *line));
-        if survey.has_record {
+        // Another relay's record is refused, and so hides nothing.
+        if survey.has_record && matches!(event_source, EventSource::Operator) {
             return false;
         }
         self.private_groups.learn(survey);

@@ -5,11 +5,10 @@ use std::collections::BTreeSet;
 use osier_nostr::{Event, UnverifiedEvent, groups};
 use parking_lot::Mutex;
 
+use crate::limit;
+
 /// As many as a relay can host. Events of further ones are stored with a warning, like those of any unknown group.
 const GROUPS_MAX: usize = groups::limit::GROUPS_MAX;
-
-/// Other relays limit an id to far less.
-const ID_BYTES_MAX: usize = 256;
 
 /// The groups that imports have described as private. An import takes many requests, so this outlives each.
 #[derive(Debug, Default)]
@@ -29,7 +28,8 @@ impl Survey {
         let mut survey = Self::default();
         for event in lines.filter_map(parse_if_about_groups) {
             survey.has_record |= groups::is_any_record(&event);
-            let id = groups::described_as_private(&event).filter(|id| id.len() <= ID_BYTES_MAX);
+            let id = groups::described_as_private(&event)
+                .filter(|id| id.len() <= limit::GROUP_ID_BYTES_MAX);
             survey.private.extend(id.map(str::to_owned));
         }
         survey

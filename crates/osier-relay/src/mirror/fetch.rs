@@ -61,6 +61,7 @@ impl Transfer<'_> {
         if events.is_empty() {
             return Ok(());
         }
+        self.ask_about_groups(&events).await?;
         let lines: Vec<&str> = events.iter().map(|event| event.json()).collect();
         let lines = Bytes::from(lines.join("\n"));
         let imported = self

@@ -10,7 +10,7 @@ use super::{
     start,
 };
 use crate::{
-    relay::nips::document,
+    relay::{finish::Background, nips::document},
     support::{
         client::{Client, ids, now},
         fails,
@@ -409,9 +409,37 @@ fn a_members_pull_with_groups_off_skips_its_private_group() {
         format!("{MEMBER:02x}{}", "07".repeat(31)),
     );
     pull.args(["nostr", "pull", &format!("ws://{}", host.relay())]);
+    // This leaves out the group's description.
+    pull.args(["--filter", r#"{"kinds":[9]}"#]);
     let pulled = pull.output().unwrap();
     let notes = String::from_utf8_lossy(&pulled.stderr);
     assert!(notes.contains("\"g\" is private"), "{pulled:?}");
+    assert_eq!(messages(&plain, STRANGER), 0);
+}
+
+#[test]
+fn a_members_mirror_with_groups_off_skips_a_private_group_that_begins_later() {
+    let (host, plain) = (start(Folder::new()), Node::start());
+    let mut author = login(&host, MEMBER);
+    let mut until_mirrored = |text: &str| {
+        let note = testing::note(MEMBER, now(), text);
+        author.publish_all([&note]);
+        wait_until("the note is mirrored", || {
+            plain.ok(&["export", "lobby"]).contains(text)
+        });
+    };
+    let mut mirror = osier(&plain.data());
+    mirror.env(
+        "OSIER_NOSTR_KEY",
+        format!("{MEMBER:02x}{}", "07".repeat(31)),
+    );
+    mirror.args(["nostr", "mirror", &format!("ws://{}", host.relay())]);
+    let _mirror = Background::of(mirror.args(["--filter", r#"{"kinds":[1,9]}"#]));
+    until_mirrored("before the group");
+
+    create(&host, &[&["private"]]);
+    login(&host, MEMBER).publish_all(&[event(MEMBER, 9, &[])]);
+    until_mirrored("after its message");
     assert_eq!(messages(&plain, STRANGER), 0);
 }
 
