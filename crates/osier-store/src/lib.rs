@@ -92,7 +92,7 @@ pub use self::{
     topic::{
         control::{CONTROLS_KEPT_MAX, ControlRow},
         note::KNOWN_PEERS_MAX,
-        replaced::OldStore,
+        replaced::Comparison,
         settings::TopicSettings,
         trust::TrustRow,
     },

@@ -9,7 +9,7 @@ use std::{
 
 use osier_core::{NodeId, NodeSecret};
 use osier_fs::Exposure;
-use osier_store::{Compacted, OldStore, Restored};
+use osier_store::{Compacted, Comparison, Restored};
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
@@ -275,7 +275,7 @@ impl Home {
         &self,
         backup: &Path,
         replace: bool,
-    ) -> Result<(Restored, OldStore)> {
+    ) -> Result<(Restored, Comparison)> {
         self.create()?;
         let restored =
             osier_store::restore_and_compare(backup, &self.store_path(), replace, self.node())?;

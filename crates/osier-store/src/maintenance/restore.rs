@@ -16,7 +16,7 @@ use crate::{
     file::{check_kind, format, probe, probe::Probe, publish, remove_if_exists, with_suffix},
     schema::Tables,
     store::{Store, transact},
-    topic::{note, replaced, replaced::OldStore},
+    topic::{note, replaced, replaced::Comparison},
     wal,
 };
 
@@ -54,7 +54,7 @@ pub fn restore_and_compare(
     to: &Path,
     replace: bool,
     me: Option<NodeId>,
-) -> Result<(Restored, OldStore), StoreError> {
+) -> Result<(Restored, Comparison), StoreError> {
     let exists = to
         .try_exists()
         .map_err(|error| StoreError::new("look for", to, error))?;
@@ -102,7 +102,7 @@ fn copy(
     part: &Path,
     replaced: Option<&Path>,
     me: Option<NodeId>,
-) -> Result<(u64, OldStore)> {
+) -> Result<(u64, Comparison)> {
     check_kind(from)?;
     let mut source = File::open(from)?;
     // redb locks ranges, which on Linux a lock on the file does not see. An error means that the file
@@ -126,7 +126,7 @@ fn copy(
             note::mark_as_copy(txn)?;
             match &replaced {
                 Some(store) => replaced::remember(&mut Tables::open(txn)?, store, me),
-                None => Ok(OldStore::default()),
+                None => Ok(Comparison::default()),
             }
         })
     })?;

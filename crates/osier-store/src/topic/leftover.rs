@@ -139,15 +139,11 @@ impl Store {
     ) -> Result<(), StoreError> {
         self.write("keep part of a left topic in", |txn| {
             let tables = &mut txn.tables;
-            let before = tables
-                .leftover
-                .remove(topic.as_bytes())?
-                .map(|row| Leftover::decode(row.value()));
-            if before.is_some() {
+            if tables.leftover.get(topic.as_bytes())?.is_some() {
                 tables.meta.insert(UNSCRUBBED, [].as_slice())?;
                 self.raise_retraction_flag();
             }
-            let mut leftover = before.transpose()?.unwrap_or_default();
+            let mut leftover = Leftover::take(tables, topic)?;
             change(tables, &mut leftover)?;
             leftover.put(tables, topic)
         })
@@ -198,10 +194,7 @@ impl Store {
             let (mut entries, mut bytes) = (Vec::new(), 0);
             for row in table.scan(entry_key(topic, from)..=entry_key(topic, u64::MAX))? {
                 let (_, row) = row?;
-                entries.push(
-                    decode_canonical("leftover_entry row", row.value(), usize::MAX)
-                        .map_err(Cause::invalid)?,
-                );
+                entries.push(decode_entry(row.value())?);
                 bytes += row.value().len();
                 if bytes >= RESTORE_BYTES {
                     break;
@@ -302,8 +295,11 @@ impl Leftover {
 
 pub(super) fn entry_at(tables: &ReadTables, topic: TopicId, index: u64) -> Result<WireEntry> {
     let row = tables.leftover_entry.get(&entry_key(topic, index))?;
-    let row = row.ok_or(Cause::Damaged("a leftover"))?;
-    decode_canonical("leftover_entry row", row.value(), usize::MAX).map_err(Cause::invalid)
+    decode_entry(row.ok_or(Cause::Damaged("a leftover"))?.value())
+}
+
+fn decode_entry(row: &[u8]) -> Result<WireEntry> {
+    decode_canonical("leftover_entry row", row, usize::MAX).map_err(Cause::invalid)
 }
 
 /// A roster is a leftover of its own, so that discarding the space's recovery link spares it.

@@ -5,13 +5,14 @@ mod last_copies;
 use std::collections::BTreeSet;
 
 use osier_core::{
-    NodeId, ReplacedLog, ReplacedStore, Tips, TopicId, decode_canonical, encode_canonical,
+    NodeId, ReplacedLog, ReplacedStore, Seq, Tips, TopicId, decode_canonical, encode_canonical,
     limit::CHECKPOINT_TIPS_MAX,
 };
 use osier_view::{Lsn, View};
 use redb::ReadableTable;
 
 use crate::{
+    acl::quarantine,
     error::{Cause, Result, catch_corruption},
     log,
     schema::{ReadTables, Tables, key, key::TopicNo, table::Scan},
@@ -23,10 +24,10 @@ const PREFIX: &str = "replaced ";
 
 /// How a replaced store compares with the backup, for the operator.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct OldStore {
+pub struct Comparison {
     /// Whether all of it could be compared. If not, it may have more than the other fields say.
     pub is_readable: bool,
-    /// Whether it has entries or changes to a roster that the backup lacks.
+    /// Whether it has entries, also in quarantine, or changes to a roster that the backup lacks.
     pub has_more: bool,
     /// The names of its topics and spaces that are not empty, and that the backup lacks altogether.
     pub further_topics: Vec<String>,
@@ -44,7 +45,7 @@ struct ReplacedTopic {
 #[cfg(any(test, feature = "testing"))]
 impl Store {
     /// Leaves the same rows as a restore over `replaced` that does not know its node.
-    pub fn mark_replacing(&self, replaced: &Self) -> Result<OldStore, crate::StoreError> {
+    pub fn mark_replacing(&self, replaced: &Self) -> Result<Comparison, crate::StoreError> {
         self.write("restore", |txn| remember(&mut txn.tables, replaced, None))
     }
 }
@@ -54,16 +55,16 @@ pub(crate) fn remember(
     restored: &mut Tables<'_>,
     replaced: &Store,
     me: Option<NodeId>,
-) -> Result<OldStore> {
+) -> Result<Comparison> {
     // No engine has seen these. Their topics may be in neither store, and be joined again later.
     for (name, row) in try_read(replaced, unread_rows).unwrap_or_default() {
         restored.meta.insert(name.as_str(), row.as_slice())?;
     }
 
     let topics = try_read(replaced, ReadTables::numbers);
-    let mut old = OldStore {
+    let mut old = Comparison {
         is_readable: last_copies::keep_leftovers(restored, replaced)? && topics.is_some(),
-        ..OldStore::default()
+        ..Comparison::default()
     };
     for (topic, no) in topics.unwrap_or_default() {
         let found = try_read(replaced, |tables| {
@@ -103,9 +104,13 @@ fn name(topic: TopicId) -> String {
     format!("{PREFIX}{topic}")
 }
 
+/// `None` if the replaced store is too damaged for that, which can also show as a panic in redb.
+fn attempt<T>(read: impl FnOnce() -> Option<T>) -> Option<T> {
+    catch_corruption(|| Ok(read())).ok().flatten()
+}
+
 fn try_read<T>(store: &Store, read: impl FnOnce(&ReadTables) -> Result<T>) -> Option<T> {
-    let run = |txn: &_| catch_corruption(|| read(&ReadTables::lazy(txn)));
-    store.read("read", run).ok()
+    attempt(|| store.read("read", |txn| read(&ReadTables::lazy(txn))).ok())
 }
 
 fn unread_rows(tables: &ReadTables) -> Result<Vec<(String, Vec<u8>)>> {
@@ -132,12 +137,10 @@ fn read_topic(
         .map_err(|error| error.reason)?;
     let summary = view.summary();
     let has_more_entries = has_more_entries((tables, no), (restored, restored_no))?;
+    let restored_journal = restored.roster.keys::<Lsn>(key::prefix(restored_no))?;
     let has_more = has_more_entries
-        || roster.len()
-            > restored
-                .roster
-                .keys::<Lsn>(key::prefix(restored_no))?
-                .count();
+        || roster.len() > restored_journal.count()
+        || has_more_in_quarantine((tables, no), (restored, restored_no))?;
 
     let mut log = None;
     if has_more_entries && summary.coverage.is_complete() {
@@ -176,6 +179,22 @@ fn has_more_entries(
         let hash = log::hash(row?.1.value())?;
         if restored.find(restored_no, &hash)?.is_none() {
             return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+fn has_more_in_quarantine(
+    (tables, no): (&ReadTables, TopicNo),
+    (restored, restored_no): (&Tables<'_>, TopicNo),
+) -> Result<bool> {
+    for author in quarantine::authors(tables, no)? {
+        let kept = quarantine::chain(restored, restored_no, author, Seq::FIRST)?;
+        let kept: BTreeSet<_> = kept.iter().map(|head| head.hash).collect();
+        for head in quarantine::chain(tables, no, author, Seq::FIRST)? {
+            if !kept.contains(&head.hash) && restored.find(restored_no, &head.hash)?.is_none() {
+                return Ok(true);
+            }
         }
     }
     Ok(false)

@@ -10,10 +10,10 @@ use osier_core::{
 };
 use osier_view::{View, ViewError};
 
-use super::try_read;
+use super::{attempt, try_read};
 use crate::{
-    error::{Cause, Result},
-    schema::{ReadTables, Tables},
+    error::Result,
+    schema::Tables,
     store::Store,
     topic::leftover::{self, Leftover},
 };
@@ -31,23 +31,24 @@ impl Place {
             Self::Quarantine(head) => head.hash,
         }
     }
+
+    fn read(&self, view: &impl View) -> Result<Option<WireEntry>, ViewError> {
+        match self {
+            Self::Log(hash) => view.entry(hash),
+            Self::Quarantine(head) => view.quarantined_entry(head),
+        }
+    }
 }
 
 /// The replaced store's leftovers are newer than those of the backup, and take their places.
 pub(super) fn keep_leftovers(restored: &mut Tables<'_>, replaced: &Store) -> Result<bool> {
-    let Some(topics) = try_read(replaced, |_| {
-        Ok(replaced
-            .topics_with_leftover()
-            .map_err(|error| error.reason)?)
-    }) else {
+    let Some(topics) = attempt(|| replaced.topics_with_leftover().ok()) else {
         return Ok(false);
     };
     let mut keys = KeyCache::default();
     let mut is_readable = true;
     for topic in topics {
-        let Some(mut kept) = try_read(replaced, |_| {
-            Ok(replaced.leftover(topic).map_err(|error| error.reason)?)
-        }) else {
+        let Some(mut kept) = attempt(|| replaced.leftover(topic).ok()) else {
             is_readable = false;
             continue;
         };
@@ -59,8 +60,8 @@ pub(super) fn keep_leftovers(restored: &mut Tables<'_>, replaced: &Store) -> Res
                 break;
             };
             match verify(wire, &mut keys) {
-                Ok(entry) => kept.push(&mut restored.leftover_entry, topic, &entry.to_wire())?,
-                Err(_) => is_readable = false,
+                Some(entry) => kept.push(&mut restored.leftover_entry, topic, &entry.to_wire())?,
+                None => is_readable = false,
             }
         }
         kept.put(restored, topic)?;
@@ -75,15 +76,22 @@ pub(super) fn keep_own(
     topic: TopicId,
     me: NodeId,
 ) -> Result<bool> {
-    let found = try_read(replaced, |tables| {
-        let space = tables
-            .ticket(tables.number_or_unknown(&topic)?)?
-            .and_then(|ticket| ticket.closed_space());
-        Ok((own_places((replaced, tables), topic, me)?, space))
-    });
-    let Some((places, space)) = found else {
+    let Some(record) = attempt(|| replaced.topic(topic).ok()) else {
         return Ok(false);
     };
+    let Some(record) = record.filter(|record| record.role != Role::Archive) else {
+        return Ok(true);
+    };
+    let Some(view) = attempt(|| replaced.snapshot(topic).ok()) else {
+        return Ok(false);
+    };
+    let Some(places) = attempt(|| own_places(&view, me).ok()) else {
+        return Ok(false);
+    };
+    let space = record
+        .parsed_ticket()
+        .and_then(|ticket| ticket.closed_space());
+
     let mut kept = Leftover::take(restored, topic)?;
     let mut keys = KeyCache::default();
     let mut is_readable = true;
@@ -93,15 +101,7 @@ pub(super) fn keep_own(
         if restored.find(no, &place.hash())?.is_some() {
             continue;
         }
-        let entry = try_read(replaced, |_| {
-            let view = replaced.snapshot(topic).map_err(|error| error.reason)?;
-            let wire = match &place {
-                Place::Log(hash) => view.entry(hash),
-                Place::Quarantine(head) => view.quarantined_entry(head),
-            };
-            let wire = wire.map_err(damaged)?.ok_or(Cause::Damaged("a chain"))?;
-            verify(wire, &mut keys)
-        });
+        let entry = attempt(|| verify(place.read(&view).ok()??, &mut keys));
         let Some(entry) = entry else {
             is_readable = false;
             continue;
@@ -119,31 +119,13 @@ pub(super) fn keep_own(
     Ok(is_readable)
 }
 
-fn own_places(
-    (replaced, tables): (&Store, &ReadTables),
-    topic: TopicId,
-    me: NodeId,
-) -> Result<Vec<Place>> {
-    let record = tables.record(tables.number_or_unknown(&topic)?)?;
-    if record.is_none_or(|record| record.role == Role::Archive) {
-        return Ok(Vec::new());
-    }
-    let view = replaced.snapshot(topic).map_err(|error| error.reason)?;
-    let chain = view.chain(&me, None, usize::MAX).map_err(damaged)?;
-    let quarantined = view.quarantined_chain(&me, Seq::FIRST).map_err(damaged)?;
-    let logged = chain.into_iter().map(|(_, hash)| Place::Log(hash));
-    Ok(logged
-        .chain(quarantined.into_iter().map(Place::Quarantine))
-        .collect())
+fn own_places(view: &impl View, me: NodeId) -> Result<Vec<Place>, ViewError> {
+    let logged = view.chain(&me, None, usize::MAX)?.into_iter();
+    let logged = logged.map(|(_, hash)| Place::Log(hash));
+    let quarantined = view.quarantined_chain(&me, Seq::FIRST)?.into_iter();
+    Ok(logged.chain(quarantined.map(Place::Quarantine)).collect())
 }
 
-fn verify(wire: WireEntry, keys: &mut KeyCache) -> Result<Verified<Entry>> {
-    let entry = SignedEntry::parse(wire).map_err(Cause::invalid)?;
-    entry
-        .verify(keys)
-        .map_err(|_| Cause::Damaged("a signature"))
-}
-
-fn damaged(_: ViewError) -> Cause {
-    Cause::Damaged("a chain")
+fn verify(wire: WireEntry, keys: &mut KeyCache) -> Option<Verified<Entry>> {
+    SignedEntry::parse(wire).ok()?.verify(keys).ok()
 }
