@@ -19,6 +19,7 @@
 //! | `hints`, `handshakes` | signs of entries whose checkpoint has yet to come |
 //! | `answers` | what archives say of runs that their checkpoints do not list |
 //! | `dormant` | the checkpoints of archives that have lost trust |
+//! | `backup` | what a backup shows of a store that is lost |
 //! | `own_log` | this node's store and its runs |
 //! | `recovery`, `text` | whom this node has yet to ask for lost entries, and for missing text |
 //! | `report` | what follows for verdicts and checkpoints |
@@ -27,6 +28,7 @@
 
 mod announcements;
 mod answers;
+mod backup;
 mod compat;
 mod dormant;
 mod handshakes;
@@ -54,6 +56,7 @@ use self::{
 };
 pub use self::{
     answers::Doubt,
+    backup::{as_of_backup, as_of_upload},
     compat::{state_declaration, stated_declaration},
     own_log::RunStart,
     recovery::Recovery,
@@ -216,6 +219,10 @@ impl Ledger {
     fn add(&mut self, heard: &Heard) -> Option<Arc<Statement>> {
         let statement = Arc::new(compat::read(heard.clone()));
         if heard.signed.is_none() && !self.admit_stand_in(&statement) {
+            return None;
+        }
+        if statement.is_of_backup() && !self.is_own(heard.node) && !self.doubt_departure(&statement)
+        {
             return None;
         }
         let previous = self.stores.newest_of(heard.key()).cloned();

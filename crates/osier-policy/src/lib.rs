@@ -51,7 +51,8 @@ pub use facts::{Absence, Contiguous, Facts, LocalFacts, ProviderFacts, ProviderW
 pub use fallback::{BucketFacts, Fallback, fallback};
 pub use ledger::{
     Account, Change, Doubt, Heard, Lack, Ledger, LedgerWrite, Recovery, RunStart, StoreKey,
-    StoredLedger, TextSource, TipsToCheck, state_declaration, stated_declaration,
+    StoredLedger, TextSource, TipsToCheck, as_of_backup, as_of_upload, state_declaration,
+    stated_declaration,
 };
 pub use outcome::{CutReason, Outcome, Phase, Proof, RefuseReason};
 pub use plan::{next_to_ask, wake_at};

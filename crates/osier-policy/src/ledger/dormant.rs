@@ -113,7 +113,7 @@ impl Ledger {
             self.learn(&heard);
             if contact == Contact::Left {
                 self.stores
-                    .end(&Presence::Left, |store| store.newest.key() == heard.key());
+                    .set_presence(&Presence::Left, |store| store.newest.key() == heard.key());
             }
         }
     }

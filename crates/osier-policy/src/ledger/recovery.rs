@@ -43,7 +43,7 @@ impl Ledger {
     pub fn end_recovery(&mut self) {
         let me = self.own.node();
         self.recovery.recovery = None;
-        self.stores.end(&Presence::Left, |store| {
+        self.stores.set_presence(&Presence::Left, |store| {
             store.newest.node == me && !store.has_ended()
         });
         self.note(Change::Standing);
@@ -53,7 +53,7 @@ impl Ledger {
     /// any archive that meets it under both ids (`POL-205`).
     pub fn leave_own(&mut self, id: StoreId) {
         let key = (self.own.node(), id);
-        self.stores.end(&Presence::Left, |store| {
+        self.stores.set_presence(&Presence::Left, |store| {
             store.newest.key() == key && !store.has_ended()
         });
         self.note(Change::Standing);
@@ -62,7 +62,10 @@ impl Ledger {
     /// For a restored store. The one that it replaces may have gone unseen, and be known to nobody. Others would then
     /// take the departures of still earlier stores for the whole account of this node (`POL-205`).
     pub fn forget_own_departures(&mut self) {
-        self.stores.forget_departures(self.own.node());
+        let me = self.own.node();
+        self.stores.set_presence(&Presence::Unknown, |store| {
+            store.newest.node == me && store.presence == Presence::Left
+        });
         self.note(Change::Standing);
     }
 
@@ -95,7 +98,7 @@ impl Ledger {
         let mut ahead = self.announcements.overflowed().clone();
         let nodes = self.stores.newest().map(|newest| newest.node);
         ahead.extend(nodes.filter(|node| self.is_hinted(*node)));
-        self.stores.end(&Presence::Lost, |store| {
+        self.stores.set_presence(&Presence::Lost, |store| {
             let has_more =
                 ahead.contains(&store.newest.node) || !store.newest.is_held(&self.vector);
             store.account(&self.vector) != Account::Settled || has_more && store.has_ended()
@@ -124,7 +127,7 @@ impl Ledger {
                 self.merge([RunRow::giving_up(statement.point)]);
                 self.note(Change::Standing);
             }
-            self.stores.end(&Presence::Lost, |store| {
+            self.stores.set_presence(&Presence::Lost, |store| {
                 store.newest.key() == heard.key() && (is_owed || !store.has_ended())
             });
         }

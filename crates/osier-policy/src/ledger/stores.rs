@@ -100,17 +100,7 @@ impl Stores {
         }
     }
 
-    /// Waits again for the stores of a node that were seen to go away.
-    pub(super) fn forget_departures(&mut self, node: NodeId) {
-        for (_, store) in self.0.range_mut(keys_of(node)) {
-            if store.presence == Presence::Left {
-                store.presence = Presence::Unknown;
-            }
-        }
-    }
-
-    /// Stops waiting for the stores that `is_meant` selects.
-    pub(super) fn end(&mut self, presence: &Presence, is_meant: impl Fn(&Store) -> bool) {
+    pub(super) fn set_presence(&mut self, presence: &Presence, is_meant: impl Fn(&Store) -> bool) {
         for store in self.0.values_mut().filter(|store| is_meant(store)) {
             store.presence = presence.clone();
         }
@@ -244,8 +234,12 @@ impl Stores {
         self.all().map(|store| &store.newest)
     }
 
+    pub(super) fn get(&self, key: StoreKey) -> Option<&Store> {
+        self.0.get(&key)
+    }
+
     pub(super) fn newest_of(&self, key: StoreKey) -> Option<&Arc<Statement>> {
-        Some(&self.0.get(&key)?.newest)
+        Some(&self.get(key)?.newest)
     }
 
     pub(super) fn statements(&self) -> impl Iterator<Item = &Arc<Statement>> {

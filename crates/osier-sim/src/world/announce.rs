@@ -19,6 +19,7 @@ use osier_sync::{Input, Output, SessionEvent, SessionKey};
 use super::World;
 use crate::{
     clock::Time,
+    disk::read_log,
     event::{Epoch, NodeIndex},
     gossip::packet_id,
 };
@@ -102,6 +103,19 @@ impl World {
             let announcement = self.announce_upto(index, topic, view.point().last);
             let set = view.summary().set;
             self.announcements.replaced.push((set, announcement));
+        }
+    }
+
+    /// A restored archive may announce what its backup has (`STO-234`).
+    pub(super) fn note_restored(&mut self, index: NodeIndex) {
+        if !self.witnesses_disks(index) {
+            return;
+        }
+        let storage = &self.nodes[index].storage;
+        for (topic, _) in storage.store.topics().expect("memory can be read") {
+            let log = read_log(&*storage.view(topic), Lsn::START);
+            let entries = self.announcements.entries.entry(topic).or_default();
+            entries.extend(log.values().map(|entry| entry.hash()));
         }
     }
 

@@ -213,6 +213,7 @@ impl World {
                 marked.expect("memory can be written");
                 self.note_replaced(index, &replaced);
             }
+            self.note_restored(index);
             self.reach.met(Fault::Restore);
             self.checks.departures.backup_returned(index);
             self.disk_replaced(index);

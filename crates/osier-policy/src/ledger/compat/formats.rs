@@ -97,8 +97,8 @@ impl Ledger {
         }
         // The copies of a store had a record each. The store has ended if all of them have.
         self.stores
-            .end(&Presence::Left, |store| !open.contains(&store.newest.key()));
-        self.stores.end(&Presence::Lost, |store| {
+            .set_presence(&Presence::Left, |store| !open.contains(&store.newest.key()));
+        self.stores.set_presence(&Presence::Lost, |store| {
             store.has_ended() && lost.contains(&store.newest.key())
         });
         self.text = text;

@@ -1,7 +1,7 @@
-//! A restore over a store that is readable, and has run while nobody was watching (`STO-233`).
+//! A restore in place of a store that has run while nobody was watching (`STO-233`, `STO-234`).
 
 use osier_core::Role;
-use osier_sim::{Action, NodeSpec, SEC, World};
+use osier_sim::{Action, Knobs, NodeSpec, SEC, World};
 use osier_status::NextStep;
 
 use super::support::{entries, made, no_violation, publish_grant, running, start_all, write};
@@ -12,9 +12,13 @@ const MEMBER: usize = 2;
 
 /// Two archives and their members. The owner has a backup, and the other archive has seen it leave. All are off.
 fn stopped(members: usize) -> World {
+    stopped_with(members, |knobs| knobs.replaces = 1)
+}
+
+fn stopped_with(members: usize, tune: impl FnOnce(&mut Knobs)) -> World {
     let mut specs = vec![NodeSpec::archive(); 2];
     specs.extend(vec![NodeSpec::replay(1_000); members]);
-    let mut world = made(specs, &[OWNER, ARCHIVE], |knobs| knobs.replaces = 1);
+    let mut world = made(specs, &[OWNER, ARCHIVE], tune);
     start_all(&mut world);
     publish_grant(&mut world, ARCHIVE, 100, Role::Archive);
     world.run_for(70 * SEC);
@@ -152,4 +156,50 @@ fn a_removal_that_only_the_replaced_store_has_still_holds() {
     world.run_for(60 * SEC);
     assert_eq!(entries(&world, ARCHIVE), before + 1);
     assert_eq!(entries(&world, MEMBER), before);
+}
+
+#[test]
+fn a_backup_from_after_the_stop_that_was_seen_shows_that_the_lost_store_ran_again() {
+    let mut world = stopped_with(0, |_| {});
+    write_alone(&mut world);
+    world.act(&Action::BackUp { node: OWNER });
+    write_alone(&mut world);
+    restore_and_start_both(&mut world);
+    assert_eq!(complete(&world), [false; 2]);
+    let detail = world.detail(OWNER, 0).unwrap();
+    assert_eq!(detail.next_step, Some(NextStep::DeclareComplete));
+
+    world.declare_complete(OWNER, 0);
+    world.run_for(60 * SEC);
+    assert_eq!(complete(&world), [true; 2]);
+    assert!(world.detail(ARCHIVE, 0).unwrap().lost_before.is_some());
+}
+
+/// To move a server, its operator stops it and makes a backup, which starts it for a moment.
+#[test]
+fn a_backup_that_has_nothing_new_raises_no_alarm() {
+    let mut world = stopped_with(0, |_| {});
+    world.start(OWNER);
+    world.run_for(70 * SEC);
+    world.stop(OWNER);
+    world.act(&Action::BackUp { node: OWNER });
+    restore_and_start_both(&mut world);
+    assert_eq!(complete(&world), [true; 2]);
+}
+
+#[test]
+fn a_bucket_shows_that_the_lost_store_ran_again() {
+    for has_run_again in [false, true] {
+        let mut world = stopped_with(0, |knobs| knobs.buckets = 1);
+        world.start(OWNER);
+        write(&mut world, OWNER, has_run_again.into());
+        world.upload(OWNER);
+        world.run_for(5 * SEC);
+        world.crash(OWNER);
+        world.restore_from_bucket(OWNER);
+        world.run_for(20 * SEC);
+        world.start(ARCHIVE);
+        world.run_for(60 * SEC);
+        assert_eq!(complete(&world), [!has_run_again; 2]);
+    }
 }

@@ -45,9 +45,15 @@ impl Completion {
                 let heard = signed
                     .clone()
                     .and_then(|signed| checkpoint::verify(base, signed, cx));
+                let restated = heard
+                    .as_ref()
+                    .and_then(|heard| self.history.checkpoint_of_upload(heard, cx));
                 self.buckets.set_checkpoint(writer, heard);
                 if let Some(signed) = signed {
                     self.on_checkpoint(base, signed, cx);
+                }
+                if let Some(restated) = restated {
+                    self.on_own_checkpoint(base, &restated, cx);
                 }
             }
             ReadEvent::Opened { time, .. } if time.is_far_ahead_of(cx.wall) => {

@@ -21,19 +21,25 @@ use crate::{
 impl Completion {
     /// Acts on what a restore or a check has left in the topic's notes.
     pub(crate) fn account_for_stored_loss(&mut self, base: &mut Base, cx: &mut Context<'_>) {
-        match self.history.take_loss() {
+        let loss = self.history.take_loss();
+        let stores = self.history.take_replaced();
+        let mut earlier = Vec::new();
+        if base.answers_as_archive() {
+            if stores.is_empty() && matches!(loss, Some(Loss::Entries)) {
+                earlier.extend(self.history.checkpoint_of_backup(base, cx));
+            }
+            for store in stores {
+                earlier.extend(replaced::checkpoints(store, cx));
+            }
+        }
+
+        match loss {
             Some(Loss::Entries) => self.on_loss(base, cx),
             Some(Loss::Everything) => self.begin_recovery(base, cx),
             None => {}
         }
-        let stores = self.history.take_replaced();
-        if !base.answers_as_archive() {
-            return;
-        }
-        for store in stores {
-            for heard in replaced::checkpoints(store, cx) {
-                self.on_own_checkpoint(base, &heard, cx);
-            }
+        for heard in earlier {
+            self.on_own_checkpoint(base, &heard, cx);
             self.history.on_ledger_news(base);
         }
     }

@@ -1,0 +1,55 @@
+//! What a backup shows of the store that it was made of, once that store is lost (`STO-234`).
+//!
+//! An archive that saw the store leave may have been off when it ran again. While the store is listed as away, that is
+//! harmless. Once it is replaced, its departure passes for its end, so a later run must undo the departure.
+
+use osier_core::Checkpoint;
+
+use super::{Change, Ledger, statement::Statement, stores::Presence};
+use crate::limit::SEQUENCES_PER_RUN;
+
+/// In place of the signer's run, which is otherwise random.
+const BACKUP_RUN: u64 = 0;
+
+/// Turns the description of a restored store, which has just been opened, into that of its backup. `None` if the backup
+/// has no ledger.
+pub fn as_of_backup(mut checkpoint: Checkpoint) -> Option<Checkpoint> {
+    // With the number that the backup has, it yields to every checkpoint that the store has signed since.
+    checkpoint.version.sequence = checkpoint.version.sequence.checked_sub(SEQUENCES_PER_RUN)?;
+    checkpoint.run = BACKUP_RUN;
+    Some(checkpoint)
+}
+
+/// The same for the checkpoint that the lost store has left in its bucket. This one is passed on in its place.
+pub fn as_of_upload(mut checkpoint: Checkpoint) -> Checkpoint {
+    checkpoint.version.sequence = checkpoint.version.sequence.saturating_add(1);
+    checkpoint.run = BACKUP_RUN;
+    checkpoint
+}
+
+impl Statement {
+    pub(super) fn is_of_backup(&self) -> bool {
+        self.signed.is_some() && self.checkpoint.run == BACKUP_RUN
+    }
+}
+
+impl Ledger {
+    /// Waits again for a store that was seen to leave, if its backup has entries of a later run. Returns whether it does.
+    pub(super) fn doubt_departure(&mut self, backup: &Statement) -> bool {
+        let Some(store) = self.stores.get(backup.key()) else {
+            return false;
+        };
+        let (known, version) = (&store.newest.checkpoint, backup.checkpoint.version);
+        let has_run_again = store.presence == Presence::Left
+            && backup.point.run.number != known.run
+            && version.sequence > known.version.sequence
+            && version.position > known.version.position;
+        if has_run_again {
+            self.stores.set_presence(&Presence::Unknown, |store| {
+                store.newest.key() == backup.key()
+            });
+            self.note(Change::Standing);
+        }
+        has_run_again
+    }
+}
