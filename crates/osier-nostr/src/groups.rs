@@ -229,9 +229,8 @@ pub fn group_of(event: &Event) -> Option<&str> {
 
 /// The id of the group that the event creates, edits or lists as one that only members may see.
 pub fn described_as_private(event: &Event) -> Option<&str> {
-    let describes = [kind::CREATE_GROUP, kind::EDIT_METADATA, kind::METADATA];
     let mut names = event.tags().iter().map(Tag::name);
-    let is_private = describes.contains(&event.kind())
+    let is_private = kind::DESCRIPTIONS.contains(&event.kind())
         && names.any(|name| matches!(name.parse(), Ok(Flag::Private | Flag::Hidden)));
     group_of(event).filter(|_| is_private)
 }

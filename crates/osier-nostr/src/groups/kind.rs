@@ -19,6 +19,9 @@ pub const MEMBERS: EventKind = EventKind::new(39_002);
 pub const ROLES: EventKind = EventKind::new(39_003);
 pub const PINS: EventKind = EventKind::new(39_005);
 
+/// The events that say whether a group is private.
+pub const DESCRIPTIONS: [EventKind; 3] = [CREATE_GROUP, EDIT_METADATA, METADATA];
+
 /// Application data (NIP-78). With the relay's signature, a record of group state.
 pub const RECORD: EventKind = EventKind::new(30_078);
 

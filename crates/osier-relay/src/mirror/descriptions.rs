@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use osier_nostr::{UnverifiedEvent, groups};
+use osier_nostr::{Filter, SubscriptionId, UnverifiedEvent, groups};
 
 use super::{MirrorError, Result, Transfer, request::Page};
 use crate::limit;
@@ -39,6 +39,29 @@ impl Transfer<'_> {
         }
         self.asked_groups.extend(unknown);
         Ok(())
+    }
+
+    /// Subscribes to new descriptions, because a group that was public can turn private.
+    pub(super) async fn follow_descriptions(&mut self) -> Result<Option<SubscriptionId>> {
+        if !self
+            .mirror
+            .importer
+            .would_publish_groups(self.link.event_source(true))
+        {
+            return Ok(None);
+        }
+        let filter = Filter::default()
+            .with_kinds(groups::kind::DESCRIPTIONS)
+            .with_limit(Some(1));
+        match self
+            .link
+            .subscribe(ACTION, &filter, &mut Page::default())
+            .await
+        {
+            Ok((id, _)) => Ok(Some(id)),
+            Err(MirrorError::Refused { .. }) => Ok(None),
+            Err(error) => Err(error),
+        }
     }
 
     async fn read_descriptions(&mut self, ids: &[String]) -> Result<Page> {

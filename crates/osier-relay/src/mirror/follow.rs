@@ -21,6 +21,7 @@ impl Mirror {
         transfer.is_live = true;
         // Catching up is an import, and following is not (`NOS-61`).
         let catching_up = self.importer.guard(target);
+        let descriptions = transfer.follow_descriptions().await?;
         // Subscribe before the run, to leave no gap. Relays disagree about `limit: 0`, so ask for
         // one stored event and discard it.
         let filter = options.filter.clone().with_limit(Some(1));
@@ -28,7 +29,7 @@ impl Mirror {
             .link
             .subscribe(ACTION, &filter, &mut Page::default())
             .await?;
-        let mut live = Box::pin(transfer.store_live(&id));
+        let mut live = Box::pin(transfer.store_live(&id, descriptions.as_ref()));
         tokio::select! {
             ended = &mut live => return ended,
             report = Box::pin(self.run(target, options)) => log_report(&options.url, &report?),
@@ -39,10 +40,14 @@ impl Mirror {
 }
 
 impl Transfer<'_> {
-    async fn store_live(&mut self, id: &SubscriptionId) -> Result<Infallible> {
+    async fn store_live(
+        &mut self,
+        id: &SubscriptionId,
+        descriptions: Option<&SubscriptionId>,
+    ) -> Result<Infallible> {
         loop {
             let mut events = Vec::new();
-            let result = self.next_batch(id, &mut events).await;
+            let result = self.next_batch(id, descriptions, &mut events).await;
             self.store(&events).await?;
             result?;
         }
@@ -52,6 +57,7 @@ impl Transfer<'_> {
     async fn next_batch(
         &mut self,
         own: &SubscriptionId,
+        descriptions: Option<&SubscriptionId>,
         events: &mut Vec<UnverifiedEvent>,
     ) -> Result<()> {
         let link = &mut self.link;
@@ -68,7 +74,13 @@ impl Transfer<'_> {
                         until.get_or_insert_with(|| Instant::now() + limit::MIRROR_BATCH_DELAY);
                     }
                 }
-                Some(RelayMessage::Closed { id, reason }) if id == *own => {
+                Some(RelayMessage::Event { id, event }) if Some(&id) == descriptions => {
+                    let line = event.json().as_bytes();
+                    self.mirror.importer.note_private_groups([line].into_iter());
+                }
+                Some(RelayMessage::Closed { id, reason })
+                    if id == *own || Some(&id) == descriptions =>
+                {
                     return Err(link.refused(ACTION, &reason_text(&reason)));
                 }
                 Some(_) => {}

@@ -418,7 +418,7 @@ fn a_members_pull_with_groups_off_skips_its_private_group() {
 }
 
 #[test]
-fn a_members_mirror_with_groups_off_skips_a_private_group_that_begins_later() {
+fn a_members_mirror_with_groups_off_skips_a_group_from_when_it_turns_private() {
     let (host, plain) = (start(Folder::new()), Node::start());
     let mut author = login(&host, MEMBER);
     let mut until_mirrored = |text: &str| {
@@ -437,10 +437,15 @@ fn a_members_mirror_with_groups_off_skips_a_private_group_that_begins_later() {
     let _mirror = Background::of(mirror.args(["--filter", r#"{"kinds":[1,9]}"#]));
     until_mirrored("before the group");
 
-    create(&host, &[&["private"]]);
-    login(&host, MEMBER).publish_all(&[event(MEMBER, 9, &[])]);
-    until_mirrored("after its message");
-    assert_eq!(messages(&plain, STRANGER), 0);
+    let mut admin = create(&host, &[]);
+    let mut member = login(&host, MEMBER);
+    member.publish_all(&[event(MEMBER, 9, &[&["t", "public"]])]);
+    until_mirrored("after the public message");
+    admin.publish_all(&[event(ADMIN, 9002, &[&["private"]])]);
+    member.publish_all(&[event(MEMBER, 9, &[&["t", "secret"]])]);
+    until_mirrored("after the private message");
+    assert_eq!(messages(&plain, STRANGER), 1);
+    assert!(!plain.ok(&["export", "lobby"]).contains("secret"));
 }
 
 /// MOD-204: release 0.2.0 wrote no record that outlives the removal of its key.
