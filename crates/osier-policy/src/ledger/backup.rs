@@ -34,16 +34,15 @@ impl Statement {
 }
 
 impl Ledger {
-    /// Waits again for a store that was seen to leave, if its backup has entries of a later run. Returns whether it does.
+    /// Waits again for a store that was seen to leave, if its backup is from after a later start. Returns whether it does.
     pub(super) fn doubt_departure(&mut self, backup: &Statement) -> bool {
         let Some(store) = self.stores.get(backup.key()) else {
             return false;
         };
-        let (known, version) = (&store.newest.checkpoint, backup.checkpoint.version);
-        let has_run_again = store.presence == Presence::Left
-            && backup.point.run.number != known.run
-            && version.sequence > known.version.sequence
-            && version.position > known.version.position;
+        // Each start skips that many numbers, and no run uses half of them.
+        let known = store.newest.checkpoint.version.sequence;
+        let skipped = backup.checkpoint.version.sequence.saturating_sub(known);
+        let has_run_again = store.presence == Presence::Left && skipped > SEQUENCES_PER_RUN / 2;
         if has_run_again {
             self.stores.set_presence(&Presence::Unknown, |store| {
                 store.newest.key() == backup.key()

@@ -1,6 +1,7 @@
 //! A restore in place of a store that has run while nobody was watching (`STO-233`, `STO-234`).
 
 use osier_core::Role;
+use osier_roster::Change;
 use osier_sim::{Action, Knobs, NodeSpec, SEC, World};
 use osier_status::NextStep;
 
@@ -175,31 +176,57 @@ fn a_backup_from_after_the_stop_that_was_seen_shows_that_the_lost_store_ran_agai
     assert!(world.detail(ARCHIVE, 0).unwrap().lost_before.is_some());
 }
 
-/// To move a server, its operator stops it and makes a backup, which starts it for a moment.
+/// As when a server is moved.
 #[test]
-fn a_backup_that_has_nothing_new_raises_no_alarm() {
+fn a_backup_of_the_store_that_was_seen_to_stop_raises_no_alarm() {
     let mut world = stopped_with(0, |_| {});
-    world.start(OWNER);
-    world.run_for(70 * SEC);
-    world.stop(OWNER);
     world.act(&Action::BackUp { node: OWNER });
     restore_and_start_both(&mut world);
     assert_eq!(complete(&world), [true; 2]);
 }
 
+/// Its roster has no entries that could show the run.
+#[test]
+fn a_space_whose_lost_server_ran_again_takes_no_change() {
+    let mut world = running(&[NodeSpec::archive(), NodeSpec::peer()], |knobs| {
+        knobs.closed = 1;
+        knobs.archives = 2;
+    });
+    for node in [OWNER, ARCHIVE, MEMBER] {
+        world.stop(node);
+        world.run_for(20 * SEC);
+    }
+    world.start(OWNER);
+    world.run_for(70 * SEC);
+    world.act(&Action::BackUp { node: OWNER });
+    world.remove_member(MEMBER);
+    world.stop(OWNER);
+    restore_and_start_both(&mut world);
+    let refused = world.try_change(OWNER, Change::RemoveArchive(world.node_id(ARCHIVE)));
+    let refused = refused.unwrap_err().to_string();
+    assert!(refused.contains("has lost part of the space"), "{refused}");
+}
+
 #[test]
 fn a_bucket_shows_that_the_lost_store_ran_again() {
-    for has_run_again in [false, true] {
+    for is_unseen in [false, true] {
         let mut world = stopped_with(0, |knobs| knobs.buckets = 1);
         world.start(OWNER);
-        write(&mut world, OWNER, has_run_again.into());
+        if !is_unseen {
+            world.start(ARCHIVE);
+        }
+        write(&mut world, OWNER, 1);
         world.upload(OWNER);
         world.run_for(5 * SEC);
         world.crash(OWNER);
+        world.run_for(30 * SEC);
+        if !is_unseen {
+            world.stop(ARCHIVE);
+        }
         world.restore_from_bucket(OWNER);
         world.run_for(20 * SEC);
         world.start(ARCHIVE);
         world.run_for(60 * SEC);
-        assert_eq!(complete(&world), [!has_run_again; 2]);
+        assert_eq!(complete(&world), [!is_unseen; 2]);
     }
 }
