@@ -851,6 +851,10 @@ impl Topic {
         self.completion.history.has_lost_entries()
     }
 
+    pub(crate) fn has_unseen_run(&self) -> bool {
+        self.completion.history.has_unseen_run(&self.base)
+    }
+
     pub(crate) fn vouches_for_itself(&self) -> bool {
         self.completion.history.vouches_for_itself(&self.base)
     }

@@ -6,7 +6,8 @@ use std::borrow::Cow;
 
 use osier_core::{NodeId, TopicId};
 use osier_roster::{
-    Amendment, Halt, Handover, Log, Record, Refusal, Request, Revision, Sequenced, Submission, Term,
+    Amendment, Change, Halt, Handover, Log, Record, Refusal, Request, Revision, Sequenced,
+    Submission, Term,
 };
 
 use crate::{
@@ -101,6 +102,7 @@ fn decide_request(
     // Any other refusal may be due to the records that a restore has lost.
     if !matches!(sequenced, Err(Refusal::NotSequencer(_) | Refusal::Forked)) {
         require_office(handovers, log, sx)?;
+        require_no_unseen_run(log, request, sx)?;
     }
     let (Sequenced::New(record) | Sequenced::Known(record)) = sequenced?;
     let writers = sequencer.writers_ended_by(request);
@@ -177,6 +179,24 @@ pub(super) fn require_office(
         return Err(Refusal::Busy);
     }
     require_complete([sx.cx.topic], sx)
+}
+
+/// A run whose end nobody saw may have signed records too, even if only another topic shows that run (`STO-234`).
+fn require_no_unseen_run(
+    log: &Log,
+    request: &Request,
+    sx: &SpaceContext<'_>,
+) -> Result<(), Refusal> {
+    let mut topics = log
+        .roster()
+        .topics()
+        .keys()
+        .filter_map(|id| sx.topics.get(id));
+    // A replacement upgrades the space before it declares the topics complete (`CLO-11`).
+    if *request.change() != Change::Upgrade && topics.any(|topic| topic.has_unseen_run()) {
+        return Err(Refusal::Incomplete);
+    }
+    Ok(())
 }
 
 /// A cut made from part of a topic would withdraw entries that were confirmed.

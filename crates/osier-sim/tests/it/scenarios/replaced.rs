@@ -185,26 +185,43 @@ fn a_backup_of_the_store_that_was_seen_to_stop_raises_no_alarm() {
     assert_eq!(complete(&world), [true; 2]);
 }
 
-/// Its roster has no entries that could show the run.
+/// The control topic has no entries, and a bucket may have only its checkpoint from before the run.
 #[test]
 fn a_space_whose_lost_server_ran_again_takes_no_change() {
-    let mut world = running(&[NodeSpec::archive(), NodeSpec::peer()], |knobs| {
-        knobs.closed = 1;
-        knobs.archives = 2;
-    });
-    for node in [OWNER, ARCHIVE, MEMBER] {
-        world.stop(node);
-        world.run_for(20 * SEC);
+    for from_bucket in [false, true] {
+        let mut world = running(&[NodeSpec::archive(), NodeSpec::peer()], |knobs| {
+            knobs.closed = 1;
+            knobs.archives = 2;
+            knobs.buckets = from_bucket.into();
+        });
+        for node in [OWNER, ARCHIVE, MEMBER] {
+            world.stop(node);
+            world.run_for(20 * SEC);
+        }
+        world.start(OWNER);
+        world.run_for(70 * SEC);
+        write(&mut world, OWNER, 1);
+        if from_bucket {
+            world.upload(OWNER);
+            world.run_for(5 * SEC);
+        }
+        world.act(&Action::BackUp { node: OWNER });
+        world.remove_member(MEMBER);
+        world.crash(OWNER);
+        if from_bucket {
+            world.restore_from_bucket(OWNER);
+            world.run_for(20 * SEC);
+            world.start(ARCHIVE);
+            world.run_for(60 * SEC);
+        } else {
+            restore_and_start_both(&mut world);
+        }
+        let refused = world.try_change(OWNER, Change::RemoveArchive(world.node_id(ARCHIVE)));
+        let refused = refused
+            .expect_err("the roster may have lost records")
+            .to_string();
+        assert!(refused.contains("has lost part of the space"), "{refused}");
     }
-    world.start(OWNER);
-    world.run_for(70 * SEC);
-    world.act(&Action::BackUp { node: OWNER });
-    world.remove_member(MEMBER);
-    world.stop(OWNER);
-    restore_and_start_both(&mut world);
-    let refused = world.try_change(OWNER, Change::RemoveArchive(world.node_id(ARCHIVE)));
-    let refused = refused.unwrap_err().to_string();
-    assert!(refused.contains("has lost part of the space"), "{refused}");
 }
 
 #[test]

@@ -28,6 +28,11 @@ impl History {
         self.ledger.end_recovery();
     }
 
+    /// Whether this node recovers, and no archive saw one of its earlier stores go (`POL-205`).
+    pub(crate) fn has_unseen_run(&self, base: &Base) -> bool {
+        self.is_recovering() && self.ledger.has_open_store(base.me)
+    }
+
     /// Takes in a checkpoint of an earlier store of this node. One that was rolled back is known to have left.
     pub(crate) fn learn_own(&mut self, heard: &Heard, was_rolled_back: bool) {
         self.ledger.learn_own(heard);
