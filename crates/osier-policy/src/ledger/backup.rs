@@ -9,7 +9,7 @@ use super::{Change, Ledger, statement::Statement, stores::Presence};
 use crate::limit::SEQUENCES_PER_RUN;
 
 /// In place of the signer's run, which is otherwise random.
-const BACKUP_RUN: u64 = 0;
+const BACKUP_RUN: u64 = u64::from_be_bytes(*b"osierbak");
 
 /// Turns the description of a restored store, which has just been opened, into that of its backup. `None` if the backup
 /// has no ledger.
@@ -29,7 +29,7 @@ pub fn as_of_upload(mut checkpoint: Checkpoint) -> Checkpoint {
 
 impl Statement {
     pub(super) fn is_of_backup(&self) -> bool {
-        self.signed.is_some() && self.checkpoint.run == BACKUP_RUN
+        self.checkpoint.run == BACKUP_RUN
     }
 }
 
