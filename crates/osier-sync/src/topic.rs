@@ -851,6 +851,10 @@ impl Topic {
         self.completion.history.has_lost_entries()
     }
 
+    pub(crate) fn is_declared_since_loss(&self) -> bool {
+        self.completion.history.ledger().is_store_declared()
+    }
+
     pub(crate) fn has_unseen_run(&self) -> bool {
         self.completion.history.has_unseen_run(&self.base)
     }

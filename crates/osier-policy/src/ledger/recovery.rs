@@ -114,6 +114,13 @@ impl Ledger {
         self.note(Change::Standing);
     }
 
+    /// Whether a person has made such a declaration since this store took its id, and so since its last loss.
+    pub fn is_store_declared(&self) -> bool {
+        self.recovery
+            .declared
+            .is_some_and(|(_, store)| store == self.store())
+    }
+
     /// Like [`Self::learn`], for an earlier store of this node. A declaration has given up the
     /// stores that were replaced by then, including those that this node did not know of.
     pub fn learn_own(&mut self, heard: &Heard) {

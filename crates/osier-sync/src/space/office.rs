@@ -6,8 +6,7 @@ use std::borrow::Cow;
 
 use osier_core::{NodeId, TopicId};
 use osier_roster::{
-    Amendment, Change, Halt, Handover, Log, Record, Refusal, Request, Revision, Sequenced,
-    Submission, Term,
+    Amendment, Halt, Handover, Log, Record, Refusal, Request, Revision, Sequenced, Submission, Term,
 };
 
 use crate::{
@@ -102,7 +101,7 @@ fn decide_request(
     // Any other refusal may be due to the records that a restore has lost.
     if !matches!(sequenced, Err(Refusal::NotSequencer(_) | Refusal::Forked)) {
         require_office(handovers, log, sx)?;
-        require_no_unseen_run(log, request, sx)?;
+        require_no_unseen_run(log, sx)?;
     }
     let (Sequenced::New(record) | Sequenced::Known(record)) = sequenced?;
     let writers = sequencer.writers_ended_by(request);
@@ -182,18 +181,17 @@ pub(super) fn require_office(
 }
 
 /// A run whose end nobody saw may have signed records too, even if only another topic shows that run (`STO-234`).
-fn require_no_unseen_run(
-    log: &Log,
-    request: &Request,
-    sx: &SpaceContext<'_>,
-) -> Result<(), Refusal> {
+fn require_no_unseen_run(log: &Log, sx: &SpaceContext<'_>) -> Result<(), Refusal> {
+    // A replacement gives up the lost records first, and the topics' entries only after its own requests (`CLO-11`).
+    if sx.all_are([sx.cx.topic], Topic::is_declared_since_loss) {
+        return Ok(());
+    }
     let mut topics = log
         .roster()
         .topics()
         .keys()
         .filter_map(|id| sx.topics.get(id));
-    // A replacement upgrades the space before it declares the topics complete (`CLO-11`).
-    if *request.change() != Change::Upgrade && topics.any(|topic| topic.has_unseen_run()) {
+    if topics.any(|topic| topic.has_unseen_run()) {
         return Err(Refusal::Incomplete);
     }
     Ok(())
