@@ -291,7 +291,7 @@ pub trait View: Send {
         Ok(false)
     }
 
-    /// The retractions below `floor` that remove one of `tips`, or a message or value that is not
+    /// The retractions below `floor` that remove one of `tips`, which may be in quarantine, or a message or value that is not
     /// below it (`SES-209`).
     fn retractions_below(
         &self,

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use osier_core::{
-    Entry, EntryHash, Instant, KeyCache, Label, RequestId, SetSum, Signed, Verified, authenticate,
+    Entry, EntryHash, Instant, KeyCache, Label, RequestId, Seq, SetSum, Signed, Verified,
+    authenticate,
 };
 use osier_view::{View, ViewError, cache_coverage, tips_of};
 
@@ -153,8 +154,14 @@ impl RefreshProvider {
         if refresh.goal.matched != Some(Digest::of(&marker.summary.set)) {
             hashes = compare(view, refresh, &mut marker)?;
             if let Some(floor) = cache_coverage(marker.floor).floor() {
-                let tips: Vec<EntryHash> = tips.iter().map(|tip| tip.hash).collect();
-                hashes.extend(view.retractions_below(&floor, &tips)?);
+                // What a revocation has set aside here is pending there, and stays in the cache (`LGT-9`).
+                let set_aside = view.quarantined_chain(&self.config.client, Seq::FIRST)?;
+                let kept: Vec<EntryHash> = tips
+                    .iter()
+                    .chain(&set_aside)
+                    .map(|head| head.hash)
+                    .collect();
+                hashes.extend(view.retractions_below(&floor, &kept)?);
             }
         }
         // A client that has lost its last entry would fork its chain.

@@ -47,6 +47,11 @@ impl ReadTables {
                 continue;
             }
             judged = Some((target, signer));
+            // It is set aside here. The client has it, and judges the record.
+            if kept.contains(&target) && self.find(no, &target)?.is_none() {
+                records.push(record.hash);
+                continue;
+            }
             for named in self.named_by(no, (target, signer))? {
                 if kept.contains(&self.hash_at(no, named)?)
                     && self.is_removed_by(no, named, (target, signer), authority)?

@@ -301,3 +301,21 @@ fn a_declared_loss_outlives_the_disk_of_its_archive() {
         dismiss_on_owner(&mut world);
     }
 }
+
+/// LGT-6. The retraction is below the cache's floor by the time that its node returns.
+#[test]
+fn a_revoked_light_node_erases_its_retracted_message() {
+    let mut world = granted(&[NodeSpec::light(10)]);
+    write(&mut world, MEMBER, 2);
+    world.stop(MEMBER);
+    world.act(&Action::Retract {
+        node: OWNER,
+        topic: 0,
+        choice: 0,
+    });
+    world.run_for(5 * SEC);
+    world.revoke(0, world.node_id(MEMBER), 1);
+    write(&mut world, OWNER, 200);
+    bring_back(&mut world, MEMBER);
+    assert_eq!(world.unerased(&[OWNER, MEMBER], 0), None);
+}
