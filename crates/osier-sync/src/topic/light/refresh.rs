@@ -12,6 +12,7 @@ use osier_status::BehindCause;
 use crate::{
     context::Context,
     input::SessionKey,
+    limit::ROSTER_RETRY_MS,
     output::ControlRecord,
     topic::{
         base::Base,
@@ -364,22 +365,38 @@ pub(crate) fn on_cache_unsubscribed(
     if base.is_stopping() || base.mode.light().is_none() {
         return;
     }
+    end_evidence(base, completion, node, why, cx);
+}
+
+fn end_evidence(
+    base: &mut Base,
+    completion: &mut Completion,
+    node: NodeId,
+    why: SessionResult,
+    cx: &mut Context<'_>,
+) {
     match why {
         SessionResult::Redundant => completion.fall_behind(base, BehindCause::Gap, cx),
+        // The archive has just served a refresh, so a new record has come between. If the rosters still differ,
+        // the next refresh reports that (`CLO-4`).
+        SessionResult::Refused(RefuseReason::Roster, 1.., _) => {
+            let superseded = SessionResult::Superseded(ROSTER_RETRY_MS);
+            result::fail_provider(base, completion, node, superseded, cx);
+        }
         failure => result::fail_provider(base, completion, node, failure, cx),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use osier_core::{SetSum, Writing};
+    use osier_core::{Duration, SetSum, Writing};
     use osier_policy::Outcome;
     use osier_session::LogPrefix;
 
     use super::*;
     use crate::{
         fixture::{Fixture, MEMBER, OWNER, at, drained, node},
-        topic::subscriptions::Subscription,
+        topic::{peers::link::Setback, subscriptions::Subscription},
     };
 
     #[test]
@@ -404,5 +421,25 @@ mod tests {
             on_appended_stored(&mut base, history, (archive, key), &end);
             assert_eq!(history.ledger().vector().row(end.point.run).held, held);
         }
+    }
+
+    #[test]
+    fn a_subscription_that_is_refused_for_its_roster_is_followed_by_a_refresh_at_once() {
+        let (mut fixture, archive) = (Fixture::new(MEMBER, Writing::Open), node(OWNER));
+        let (mut base, mut completion) = fixture.parts();
+        let peer = base.peer_mut(archive, at(0));
+        for _ in 0..10 {
+            peer.back_off(Setback::Unanswered, at(0), None, u64::MAX);
+        }
+        peer.conclude(Outcome::Drained(drained(at(0))));
+        let refusal = ClientEnd::Refused {
+            reason: RefuseReason::Roster,
+            retry_after_ms: ROSTER_RETRY_MS,
+        };
+        let cx = &mut fixture.cx();
+        end_evidence(&mut base, &mut completion, archive, refusal.into(), cx);
+        let peer = base.peer_mut(archive, cx.now);
+        assert_eq!(*peer.outcome(), Outcome::Unasked);
+        assert!(peer.may_ask(cx.now.after(Duration::from_secs(1))));
     }
 }
