@@ -152,6 +152,8 @@ struct Granted {
     ack: HelloAck,
     /// The summary sent in `Hello`.
     ours: Summary,
+    /// How many entries had left the store by then. Some sessions replace their snapshot, so it cannot say.
+    pruned: u64,
     /// Differs from `ack.mode` after a fallback from heads to ranges.
     mode: Mode,
     finding: Finding,
@@ -363,6 +365,7 @@ impl ClientSession {
             text: Text::new(self.config.text),
             ack,
             ours,
+            pruned: self.view.point().pruned,
         }));
         Ok(())
     }

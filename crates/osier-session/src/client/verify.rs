@@ -379,7 +379,7 @@ impl Granted {
             // The provider never had the chance to send them or to disclaim them.
             return Ok(Verification::Lost);
         }
-        if heads.is_empty() && view.point().pruned != compared.point().pruned {
+        if heads.is_empty() && view.point().pruned != self.pruned {
             return Ok(Verification::Outdated);
         }
         let open = open.len() as u64;
