@@ -74,6 +74,14 @@ impl BucketMarker {
         }
     }
 
+    /// Whether it stays in the head in place of `next`. A restarted archive is unsure of the present, but what it
+    /// said of the past still holds.
+    pub fn says_more_than(&self, next: &Self) -> bool {
+        self.summary == next.summary
+            && self.completeness.is_complete()
+            && !next.completeness.is_complete()
+    }
+
     /// Whether [`Self::of_found`] made it. Its state hash is then unknown.
     fn is_of_found(&self) -> bool {
         let has_entries_without_authors = self.summary.authors == 0 && !self.summary.set.is_empty();

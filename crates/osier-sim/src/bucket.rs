@@ -6,8 +6,8 @@ use std::{
 };
 
 use osier_core::{
-    Checkpoint, Entry, KnownPeer, NodeSecret, OrderKey, RunList, Signed, Timestamp, TopicId,
-    Verified, WireEntry, testing::secret,
+    Checkpoint, Completeness, Entry, KnownPeer, NodeSecret, OrderKey, RunList, Signed, Timestamp,
+    TopicId, Verified, WireEntry, testing::secret,
 };
 use osier_session::{BucketFault, BucketMarker, Copies, Part};
 use osier_store::{OffloadStorage, Store, TopicNo};
@@ -64,17 +64,27 @@ pub(crate) struct Upload {
 pub(crate) type Download = VecDeque<Option<Result<Vec<WireEntry>, BucketFault>>>;
 
 impl Bucket {
-    /// Returns the marker's time, which ascends whatever the writer's clock does.
-    pub(crate) fn upload(&mut self, mut upload: Upload) -> Timestamp {
+    /// Returns the marker's time, which ascends whatever the writer's clock does. `None` if the last marker stays.
+    pub(crate) fn upload(&mut self, mut upload: Upload) -> Option<Timestamp> {
+        self.offloaded.add(&upload.log);
+        if let Some(last) = self.uploads.last()
+            && last.marker.says_more_than(&upload.marker)
+        {
+            if upload.marker.completeness == Completeness::Partial {
+                upload.checkpoint = last.checkpoint.clone();
+            }
+            upload.marker = last.marker.clone();
+            self.uploads.push(upload);
+            return None;
+        }
         let last = self
             .uploads
             .last()
             .map_or(0, |upload| upload.marker.time.as_millis());
         let time = upload.marker.time.max(Timestamp::from_millis(last + 1));
         upload.marker.time = time;
-        self.offloaded.add(&upload.log);
         self.uploads.push(upload);
-        time
+        Some(time)
     }
 
     /// The entries of the last upload.

@@ -51,8 +51,9 @@ async fn the_golden_checkpoint_and_members_are_read() {
     assert_eq!(recovery.load_members(topic).await.unwrap(), Some(members()));
 }
 
+/// STO-234: only the checkpoint of an idle topic can show that its writer ran again.
 #[tokio::test]
-async fn the_checkpoint_changes_only_with_the_marker() {
+async fn each_start_uploads_a_checkpoint_although_the_marker_stays() {
     let rig = Rig::new();
     let entries = history(3);
     rig.upload(&entries[..1], 10).await;
@@ -62,15 +63,17 @@ async fn the_checkpoint_changes_only_with_the_marker() {
 
     let behind = snapshot(&MemorySource::with(1, &entries[..2]), 30);
     rig.send(behind).await.unwrap_err();
+    assert_eq!(stored().await, Some(checkpoint_at(3, 20)));
     for ms in [40, AUDIT_EVERY_MS, 2 * AUDIT_EVERY_MS + GARBAGE_KEPT_MS] {
         let mut unsure = snapshot(&MemorySource::with(1, &entries), ms);
         unsure.statement.marker.completeness = Completeness::Outdated {
             complete_until: Timestamp::default(),
             unseen: vec![secret(2).node_id()],
         };
-        rig.send(unsure).await.unwrap();
+        let marker = rig.send(unsure).await.unwrap().manifest.marker;
+        assert_eq!(marker.time, Timestamp::from_millis(20));
+        assert_eq!(stored().await, Some(checkpoint_at(3, ms)));
     }
-    assert_eq!(stored().await, Some(checkpoint_at(3, 20)));
 }
 
 /// BKT-202.

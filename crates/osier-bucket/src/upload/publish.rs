@@ -1,6 +1,6 @@
 //! Reads the head that an upload starts from, and replaces it.
 
-use osier_core::{Signed, Timestamp};
+use osier_core::{Completeness, Signed, Timestamp};
 use osier_session::{BucketMarker, View};
 
 use super::Job;
@@ -58,8 +58,11 @@ impl Job<'_> {
             // A bucket that has lost its head may have lost the runs too.
             *self.copy.runs_revision.lock() = None;
         }
-        // An earlier marker that was kept also keeps its checkpoint.
-        if previous.is_none_or(|manifest| manifest.marker != published.manifest.marker) {
+        // Even beside an earlier marker, the checkpoint shows that the writer has started again (`STO-234`). But a
+        // store that recovers still needs the checkpoint of the one that was lost.
+        let has_kept_marker =
+            previous.is_some_and(|manifest| manifest.marker == published.manifest.marker);
+        if !has_kept_marker || self.statement.marker.completeness != Completeness::Partial {
             if let Some(runs) = &self.statement.runs {
                 self.copy.put_runs(runs, self.secret).await?;
             }
@@ -207,11 +210,7 @@ fn successor(previous: Option<&BucketMarker>, mut next: BucketMarker) -> BucketM
     let Some(previous) = previous.filter(|marker| !marker.time.is_far_ahead_of(next.time)) else {
         return next;
     };
-    // A restarted archive is unsure of the present, but what it said of the past still holds.
-    if previous.summary == next.summary
-        && previous.completeness.is_complete()
-        && !next.completeness.is_complete()
-    {
+    if previous.says_more_than(&next) {
         return previous.clone();
     }
     // Readers would take a clock that was set back a little for a rollback.

@@ -83,8 +83,9 @@ impl World {
                 .roster_journal(space)
                 .expect("memory can be read");
         }
-        let time = bucket.upload(upload);
-        self.checks.uploaded(self.now, index, node.id, topic, time);
+        if let Some(time) = bucket.upload(upload) {
+            self.checks.uploaded(self.now, index, node.id, topic, time);
+        }
         self.reach.used(Feature::Upload);
         while node
             .storage
