@@ -370,10 +370,10 @@ impl View for Snapshot {
     fn retractions_below(
         &self,
         floor: &OrderKey,
-        tips: &[EntryHash],
+        kept: &[EntryHash],
     ) -> Result<Vec<EntryHash>, ViewError> {
         view("reading retractions", || {
-            self.tables.retractions_below(self.no, floor, tips)
+            self.tables.retractions_below(self.no, floor, kept)
         })
     }
 

@@ -291,12 +291,12 @@ pub trait View: Send {
         Ok(false)
     }
 
-    /// The retractions below `floor` that remove one of `tips`, which may be in quarantine, or a message or value that is not
-    /// below it (`SES-209`).
+    /// The retractions below `floor` that remove a message or value above it, or one of the entries `kept`, which
+    /// may be in quarantine (`SES-209`).
     fn retractions_below(
         &self,
         _floor: &OrderKey,
-        _tips: &[EntryHash],
+        _kept: &[EntryHash],
     ) -> Result<Vec<EntryHash>, ViewError> {
         Ok(Vec::new())
     }

@@ -18,7 +18,7 @@ impl ReadTables {
         &self,
         no: TopicNo,
         floor: &OrderKey,
-        tips: &[EntryHash],
+        kept: &[EntryHash],
     ) -> Result<Vec<EntryHash>> {
         let mut records = Vec::new();
         if !self.has_retractions(no)? {
@@ -26,7 +26,7 @@ impl ReadTables {
         }
         let has_values = self.has_values(no)?;
         // Two scans cost less than a lookup for each row of either table.
-        let mut kept: BTreeSet<EntryHash> = tips.iter().copied().collect();
+        let mut kept: BTreeSet<EntryHash> = kept.iter().copied().collect();
         for row in self.order.keys(key::between((no, floor.time), no))? {
             let (_, hash): (Timestamp, EntryHash) = row?;
             kept.insert(hash);
