@@ -45,7 +45,9 @@ pub(crate) fn describe(provider: &ProviderState, topic: TopicPhase) -> (Badge, S
 
 fn activity(provider: &ProviderState) -> &'static str {
     match provider.session_phase {
-        None if provider.retry_ms.is_some() => "it will be asked again soon",
+        None if provider.retry_ms.is_some() => {
+            "it is asked again soon, as its last answer is out of date"
+        }
         None => "it has not been asked yet",
         Some(SessionPhase::Hello) => "it has not answered yet",
         Some(SessionPhase::Finding) => "it is comparing histories",

@@ -20,7 +20,7 @@ pub(crate) const fn trouble(membership: Membership, halt: Option<Halt>) -> Optio
         ),
         (_, Some(Halt::Forked)) => Some(
             "Nothing can be written: the server has signed two versions of the roster, as after a rollback. \
-             The owner must name a server again, with the recovery link: `osier space replace-server`.",
+             The owner must name a server again: `osier space replace-server RECOVERY_LINK TOKEN`.",
         ),
         (_, Some(Halt::LostRemoval)) => Some(
             "Nothing can be written: a removal was lost with a server. \
