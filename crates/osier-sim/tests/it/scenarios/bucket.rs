@@ -236,14 +236,37 @@ fn an_owner_restored_from_its_bucket_confirms_nothing_by_itself() {
     world.stop(OWNER);
     world.wipe(OWNER);
     world.start(OWNER);
-    reaches(&mut world, OWNER, 30, 3 * SEC);
-    assert!(verdict(&world, OWNER).as_of.is_some());
+    world.run_for(15 * SEC);
+    let state = world.state(OWNER, 0).expect("it runs");
+    assert_eq!((state.entries, state.synced), (30, None));
+    let last_upload = state.buckets[0].as_of.expect("it has read its bucket");
+
+    // The bucket goes on saying only what the lost store knew.
+    world.upload(OWNER);
+    world.start(JOINER);
+    reaches(&mut world, JOINER, 30, 15 * SEC);
+    assert_eq!(verdict(&world, JOINER).as_of, Some(last_upload));
+    world.declare_complete(OWNER, 0);
+    world.run_for(30 * SEC);
+    assert_eq!(verdict(&world, JOINER).as_of, None);
+}
+
+/// `POL-221`.
+#[test]
+fn an_upload_of_a_writer_that_recovers_confirms_nothing() {
+    let mut world = uploaded(30, 1);
+    world.start(HOME);
+    world.publish(OWNER, 0, 5);
+    reaches(&mut world, HOME, 35, 5 * SEC);
+    world.stop(OWNER);
+    world.wipe(OWNER);
+    world.start(OWNER);
+    world.run_for(60 * SEC);
+    assert_eq!(entries(&world, OWNER), 35);
     world.upload(OWNER);
     world.start(JOINER);
     world.run_for(15 * SEC);
     assert!(has_failed_with(&world, "could not confirm"));
-    world.declare_complete(OWNER, 0);
-    reaches(&mut world, JOINER, 30, 30 * SEC);
 }
 
 /// `CMP-211`.
@@ -254,7 +277,8 @@ fn an_own_bucket_that_was_rolled_back_confirms_nothing() {
     world.stop(OWNER);
     world.wipe(OWNER);
     world.start(OWNER);
-    reaches(&mut world, OWNER, 50, 3 * SEC);
+    world.run_for(3 * SEC);
+    assert_eq!(entries(&world, OWNER), 50);
 
     world.crash(OWNER);
     damage(&mut world, Some(Damage::RolledBack));

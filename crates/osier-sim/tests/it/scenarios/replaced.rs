@@ -43,7 +43,7 @@ fn complete(world: &World) -> [bool; 2] {
     no_violation(world);
     [OWNER, ARCHIVE].map(|node| {
         let synced = world.state(node, 0).expect("it runs").synced;
-        synced.is_some_and(|synced| synced.coverage.is_complete() && synced.as_of.is_none())
+        synced.is_some_and(|synced| synced.coverage.is_complete())
     })
 }
 

@@ -151,8 +151,8 @@ fn objection(
         "this node cannot read all of its entries".to_owned()
     } else if buckets::is_own_bucket_rolled_back(base, writer, marker.time) {
         "it was rolled back: this node has read a later upload".to_owned()
-    } else if writer == base.me && !history.unmet(base).is_empty() {
-        "other nodes may hold more".to_owned()
+    } else if writer == base.me && history.is_recovering() {
+        "other nodes may hold what this node took later".to_owned()
     } else {
         let ahead = history.archives_ahead(base).pop()?;
         format!(
