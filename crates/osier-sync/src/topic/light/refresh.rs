@@ -12,7 +12,6 @@ use osier_status::BehindCause;
 use crate::{
     context::Context,
     input::SessionKey,
-    limit::ROSTER_RETRY_MS,
     output::ControlRecord,
     topic::{
         base::Base,
@@ -377,13 +376,9 @@ fn end_evidence(
 ) {
     match why {
         SessionResult::Redundant => completion.fall_behind(base, BehindCause::Gap, cx),
-        // The archive has just served a refresh, so a new record has come between. If the rosters still differ,
-        // the next refresh reports that (`CLO-4`).
-        SessionResult::Refused(RefuseReason::Roster, 1.., _) => {
-            let superseded = SessionResult::Superseded(ROSTER_RETRY_MS);
-            result::fail_provider(base, completion, node, superseded, cx);
-        }
-        failure => result::fail_provider(base, completion, node, failure, cx),
+        // The archive has just served a refresh, so if it refuses the roster, a new record has come between. If the
+        // rosters still differ, the next refresh reports that (`CLO-4`).
+        failure => result::fail_provider(base, completion, node, failure.excusing_roster(), cx),
     }
 }
 
@@ -396,6 +391,7 @@ mod tests {
     use super::*;
     use crate::{
         fixture::{Fixture, MEMBER, OWNER, at, drained, node},
+        limit::ROSTER_RETRY_MS,
         topic::{peers::link::Setback, subscriptions::Subscription},
     };
 

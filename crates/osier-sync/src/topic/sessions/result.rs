@@ -53,6 +53,16 @@ pub(crate) enum SessionResult {
     Continued,
 }
 
+impl SessionResult {
+    /// Takes a refusal because of the roster as no failure, unless it says not to retry.
+    pub(crate) fn excusing_roster(self) -> Self {
+        match self {
+            Self::Refused(RefuseReason::Roster, 1.., _) => Self::Superseded(ROSTER_RETRY_MS),
+            other => other,
+        }
+    }
+}
+
 impl From<ClientEnd> for SessionResult {
     fn from(end: ClientEnd) -> Self {
         match end {
@@ -94,11 +104,10 @@ fn excuse_roster_refusal(
 ) -> SessionResult {
     let since = base.peers.get(&provider).and_then(Peer::unanswered);
     let is_recent = since.is_some_and(|since| now.since(since) < ROSTER_REFUSAL_GRACE);
-    match result {
-        SessionResult::Refused(RefuseReason::Roster, 1.., _) if is_recent => {
-            SessionResult::Superseded(ROSTER_RETRY_MS)
-        }
-        result => result,
+    if is_recent {
+        result.excusing_roster()
+    } else {
+        result
     }
 }
 
