@@ -1,6 +1,6 @@
 //! The owner's grants and revocations, in a topic or a space.
 
-use osier::{GrantScope, NodeId, Rank};
+use osier::{GrantScope, NodeId, Rank, TopicId};
 
 use crate::{Distrusted, Trusted, hex, wording};
 
@@ -10,6 +10,16 @@ pub struct GrantTarget {
     pub name: String,
     pub owner: NodeId,
     pub reach: GrantReach,
+    /// The rows for the node in this node's own trust lists, which override any grant here.
+    pub own_trust: Vec<OwnTrust>,
+}
+
+/// A row of this node's own trust list.
+#[derive(Debug, Clone)]
+pub struct OwnTrust {
+    pub topic: TopicId,
+    /// `None` if the node is distrusted.
+    pub role: Option<osier::Role>,
 }
 
 /// How far a grant or a revocation reaches.

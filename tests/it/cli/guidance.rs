@@ -174,6 +174,31 @@ fn a_refused_writer_is_told_the_write_grant() {
 }
 
 #[test]
+fn a_grant_and_a_revocation_say_that_the_own_trust_list_overrides_them() {
+    let owner = Node::start();
+    let second = Node::start();
+    let id = second.id();
+    owner.ok(&["space", "new", "club"]);
+    owner.ok(&["space", "topic", "club", "general"]);
+    let is_trusted = || {
+        let list = json(&owner.data(), &["trust", "ls", "general"]);
+        let mut rows = list["trust"].as_array().unwrap().iter();
+        rows.any(|row| row["node"] == id && row["trusted"] == true)
+    };
+    assert!(!owner.ok(&["grant", "club", &id]).contains("overrides"));
+    owner.ok(&["trust", "rm", "general", &id]);
+
+    for (command, trusts) in [("grant", true), ("revoke", false)] {
+        let text = owner.ok(&[command, "club", &id]);
+        let (_, remedy) = text.split_once("still overrides").expect(&text);
+        assert_eq!(is_trusted(), !trusts);
+        owner.ok(&suggested(remedy));
+        assert_eq!(is_trusted(), trusts);
+        assert!(!owner.ok(&[command, "club", &id]).contains("overrides"));
+    }
+}
+
+#[test]
 fn a_mistyped_id_of_a_connected_node_is_refused_with_the_right_one() {
     let owner = Node::start();
     let second = Node::start();

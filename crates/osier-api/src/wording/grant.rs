@@ -34,6 +34,7 @@ pub(crate) fn granted(
         GrantReach::ListOnly => sentences.push(LIST_ONLY.to_owned()),
         GrantReach::Space(scope) => sentences.extend(reach(scope)),
     }
+    sentences.extend(overrides(target, node, provider));
     sentences.join(" ")
 }
 
@@ -68,7 +69,29 @@ pub(crate) fn revoked(target: &GrantTarget, node: NodeId, was_granted: bool) -> 
                 .push("With the ticket it can still read every topic, also later ones.".to_owned());
         }
     }
+    sentences.extend(overrides(target, node, None));
     sentences.join(" ")
+}
+
+/// Says where this node's own trust list contradicts the new standing, and what ends that.
+fn overrides(target: &GrantTarget, node: NodeId, provider: Option<(Rank, Role)>) -> Option<String> {
+    let granted = provider.map(|(_, role)| role);
+    let rows = target.own_trust.iter().filter(|own| own.role != granted);
+    let commands = rows.map(|own| {
+        let topic = own.topic.short();
+        match provider {
+            Some((rank, role)) => {
+                format!("`osier trust add {topic} {node} --role {role} --rank {rank}`")
+            }
+            None => format!("`osier trust rm {topic} {node}`"),
+        }
+    });
+    let commands = join(commands, " and ");
+    (!commands.is_empty()).then(|| {
+        format!(
+            "On this node, an earlier `osier trust` still overrides that. To end it, run {commands}."
+        )
+    })
 }
 
 fn reach(scope: &GrantScope) -> Vec<String> {

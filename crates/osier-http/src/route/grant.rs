@@ -1,8 +1,8 @@
 //! The owner's grants and revocations, in a topic or a whole space.
 
 use axum::{Json, extract::State};
-use osier::{NodeId, Rank, Role, Topic};
-use osier_api::{Distrusted, GrantReach, GrantTarget, RevokeQuery, SetTrust, Trusted};
+use osier::{NodeId, Rank, Role, SpaceTopic, Topic};
+use osier_api::{Distrusted, GrantReach, GrantTarget, OwnTrust, RevokeQuery, SetTrust, Trusted};
 
 use crate::{
     advice::by_platform,
@@ -152,6 +152,33 @@ async fn target(shared: &Shared, topic: &Topic, node: NodeId) -> ApiResult<Grant
     Ok(GrantTarget {
         name: topic.name().to_owned(),
         owner: topic.owner(),
+        own_trust: own_trust(shared, topic, &reach, node)?,
         reach,
     })
+}
+
+/// This node's own rows for `node`, in every topic that the grant reaches.
+fn own_trust(
+    shared: &Shared,
+    topic: &Topic,
+    reach: &GrantReach,
+    node: NodeId,
+) -> osier::Result<Vec<OwnTrust>> {
+    let mut topics = vec![topic.clone()];
+    if let GrantReach::Space(scope) = reach {
+        let tickets = scope.applied.iter().flat_map(SpaceTopic::ticket);
+        // A topic that this node has not joined has no trust list here.
+        topics.extend(tickets.flat_map(|ticket| shared.osier.topic(ticket.topic())));
+    }
+    let mut rows = Vec::new();
+    for topic in topics {
+        let mut list = topic.trust_list()?.into_iter();
+        if let Some(row) = list.find(|row| row.node == node && row.source == "own") {
+            rows.push(OwnTrust {
+                topic: topic.id(),
+                role: row.role,
+            });
+        }
+    }
+    Ok(rows)
 }

@@ -53,8 +53,8 @@ fn absence((topic, archive): (TopicId, NodeId)) -> String {
     let topic = topic.short();
     format!(
         "the archive {} of topic {topic} is away, and may have accepted events. Start it, or make it reachable. If it is gone for \
-         good, run `osier trust rm {topic} {archive}` on each node, or have the owner, if that is another node, run \
-         `osier revoke {topic} {archive}`",
+         good, run `osier revoke {topic} {archive}` on the topic's owner. If the owner is the one that is gone, run \
+         `osier trust rm {topic} {archive}` on each node",
         archive.short()
     )
 }
