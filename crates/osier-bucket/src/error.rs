@@ -29,7 +29,7 @@ pub enum BucketError {
     #[error("the bucket's head was replaced during the upload")]
     Conflict,
     /// Only a node with the whole history may describe it.
-    #[error("this node does not have the topic's whole history")]
+    #[error("this node did not have the topic's whole history when it last tried")]
     Incomplete,
     /// An upload would remove this entry, or its text, from the bucket.
     #[error("the bucket holds entry {0}, which this node lacks")]

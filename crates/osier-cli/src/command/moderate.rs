@@ -70,7 +70,8 @@ fn act(context: &Context, node: &Client, action: &str, args: ActionArgs) -> Resu
             }
             Some(ids) => format!("written to topic {ids}; other nodes get it once this one runs"),
             None if action == "follow" => {
-                "that node's removals and bans now apply here too".to_owned()
+                "that node's removals, and its bans of keys and kinds, now apply here too"
+                    .to_owned()
             }
             None => "applies to this node only".to_owned(),
         },
