@@ -223,6 +223,8 @@ test("the guide to a community", LIMIT, async (t) => {
   await answer(guest, "Edit", "on Friday");
   const reply = "guest: on Friday (edited)";
   await untilRows(owner, [`${hello} Edit`, reply]);
+  // A crash can lose what the page has put there.
+  await guest.evaluate(() => localStorage.clear());
   await guest.reload();
   await untilRows(guest, [hello, `${reply} Edit`]);
   await untilProven(guest);
