@@ -122,6 +122,7 @@ impl Engine {
             Input::Session { key, event } if let Some(route) = self.standby_route(key) => {
                 self.on_standby_event((key, route), event, now);
             }
+            Input::Reconnected { peer } => self.dispatch_all(|| Input::Reconnected { peer }, now),
             Input::Replaced { peer } => self.dispatch_all(|| Input::Replaced { peer }, now),
             Input::Slept { entropy } => {
                 self.reseed(entropy);
@@ -369,6 +370,7 @@ impl Engine {
             } => self.requested_topic(hello, *peer, binding)?,
             Input::Open(_)
             | Input::PeerLost { .. }
+            | Input::Reconnected { .. }
             | Input::Replaced { .. }
             | Input::Slept { .. }
             | Input::CacheLimit { .. }

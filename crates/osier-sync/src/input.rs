@@ -113,6 +113,8 @@ pub enum Input {
     },
     /// A connection closed. Each of its sessions reports its own end.
     PeerLost { peer: NodeId },
+    /// A connection closed, and a newer one to that peer is open. The peer may have restarted.
+    Reconnected { peer: NodeId },
     /// A peer closed this node's connection because it has a newer one with the same key.
     Replaced { peer: NodeId },
     /// A member is reachable at this address, whichever side dialled.

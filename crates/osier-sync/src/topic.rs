@@ -249,6 +249,7 @@ impl Topic {
             | Input::Neighbor { .. }
             | Input::Reached { .. }
             | Input::PeerLost { .. }
+            | Input::Reconnected { .. }
             | Input::Gossip { .. }
             | Input::GossipLagged { .. } => self.on_network(input, cx),
             Input::Timeline {
@@ -335,6 +336,7 @@ impl Topic {
             Input::Replaced { peer } => {
                 links::connection_replaced(base, completion, peer, cx);
             }
+            Input::Reconnected { peer } => links::reconnected(base, completion, peer, cx),
             Input::Neighbor { .. } | Input::Gossip { .. } if !base.is_in_swarm() => {}
             Input::Neighbor { peer, up: true, .. } => self.neighbor_up(peer, cx),
             Input::Neighbor { peer, .. } => {

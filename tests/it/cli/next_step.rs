@@ -146,6 +146,28 @@ fn a_space_whose_archive_is_gone_can_be_declared() {
     }
 }
 
+/// `GOS-8`: the archive dials again for the lobby before its old connection has timed out.
+#[test]
+fn an_archive_that_is_back_at_once_without_a_topic_no_longer_confirms_it() {
+    let archive = Node::start();
+    let member = Node::start();
+    member.join(&archive.new_topic("old"));
+    member.until_status("old", is_complete);
+    let saved = tempfile::tempdir().unwrap();
+    let backup = arg(&saved.path().join("backup"));
+    archive.until_status("old", |status| status["providers"][0]["connected"] == true);
+    archive.ok(&["backup", &backup]);
+    member.join(&archive.new_topic("new"));
+    member.until_status("new", is_complete);
+
+    let folder = archive.kill();
+    crate::support::ok(&folder.path(), &["restore", &backup, "--replace"]);
+    let _archive = Node::start_in(folder);
+    member.until_status("new", |status| {
+        !is_complete(status) && status["providers"][0]["outcome"] == "refused"
+    });
+}
+
 #[test]
 fn an_archive_that_has_left_is_revoked_and_not_started() {
     let (folder, archive) = stopped_owner_and_archive();

@@ -274,12 +274,15 @@ impl Connections {
         }
     }
 
-    /// Notifies the driver if that was the last connection to `peer`.
+    /// Tells the driver whether a connection to `peer` remains.
     async fn on_closed(&self, peer: NodeId, was_replaced: bool) {
+        let to_driver = &self.net.to_driver;
         if !self.forget_closed(peer) {
+            let _ = to_driver
+                .send(DriverEvent::Input(Input::Reconnected { peer }))
+                .await;
             return;
         }
-        let to_driver = &self.net.to_driver;
         let _ = to_driver
             .send(DriverEvent::Input(Input::PeerLost { peer }))
             .await;

@@ -42,6 +42,10 @@ impl World {
         if let Some(stale) = known {
             // A new connection replaces the one from before the restart.
             self.break_connection(stale.id, false);
+            if stale.ends.contains(&ends[1]) {
+                let restarted = self.node_id(index);
+                self.push_input(peer, Input::Reconnected { peer: restarted });
+            }
         }
         self.replace_clones(index, peer);
         let connection = Connection {

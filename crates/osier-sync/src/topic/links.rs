@@ -229,6 +229,25 @@ pub(super) fn connection_lost(
     }
 }
 
+/// An archive that is back before its old connection has timed out never seemed to be away. If it has come back
+/// without this topic, it says nothing here, and only a session shows that (`GOS-8`).
+pub(super) fn reconnected(
+    base: &mut Base,
+    completion: &Completion,
+    node: NodeId,
+    cx: &mut Context<'_>,
+) {
+    // A light node's subscriptions end with the old connection.
+    if base.mode.compares()
+        && base.authority.is_archive(node)
+        && let Some(peer) = base.peers.get_mut(&node)
+        && peer.proof().is_some()
+    {
+        peer.comparison.note_possible_change();
+        completion.schedule_comparison(base, node, cx);
+    }
+}
+
 /// Another process with this node's key has taken its connection. A session takes it back, and
 /// shows each of the two the other's checkpoint.
 pub(super) fn connection_replaced(
