@@ -73,7 +73,7 @@ pub(crate) fn revoked(target: &GrantTarget, node: NodeId, was_granted: bool) -> 
     sentences.join(" ")
 }
 
-/// Says where this node's own trust list contradicts the new standing, and what ends that.
+/// Says where this node's own trust list contradicts the new standing, and how to make it agree.
 fn overrides(target: &GrantTarget, node: NodeId, provider: Option<(Rank, Role)>) -> Option<String> {
     let granted = provider.map(|(_, role)| role);
     let rows = target.own_trust.iter().filter(|own| own.role != granted);
@@ -89,7 +89,7 @@ fn overrides(target: &GrantTarget, node: NodeId, provider: Option<(Rank, Role)>)
     let commands = join(commands, " and ");
     (!commands.is_empty()).then(|| {
         format!(
-            "On this node, an earlier `osier trust` still overrides that. To end it, run {commands}."
+            "This node's own trust list still overrides that. To make the same change there, run {commands}."
         )
     })
 }

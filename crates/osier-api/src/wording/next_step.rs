@@ -87,7 +87,13 @@ fn accept(context: &TopicContext, state: &TopicState) -> String {
     } else {
         ("its", format!("it as it is, run {declaration}"))
     };
-    format!("If all {whose} nodes have connected, waiting will not help; to accept {step}.")
+    // A restored node does not list those, and a write before they are back can fork.
+    let late = if context.detail.is_recovering {
+        ", also any that joined after the backup or the last upload"
+    } else {
+        ""
+    };
+    format!("If all {whose} nodes have connected{late}, waiting will not help; to accept {step}.")
 }
 
 /// A second archive keeps the history complete, so nothing else says that the space needs its server.

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use osier::{NodeId, Topic, TopicId, internal::Health};
+use osier::{NodeId, Osier, Topic, TopicId, internal::Health};
 use tokio::{task::block_in_place, time::sleep};
 
 use super::topics::Completion;
@@ -23,7 +23,10 @@ pub(crate) async fn warn(relay: Arc<Relay>, completion: Arc<Completion>) {
         let absent = completion
             .absent_archive()
             .filter(|_| relay.settings().server.nostr.finish_needs_sync && is_used());
-        report(&of_archives, absent.map(absence));
+        report(
+            &of_archives,
+            absent.map(|absent| absence(&relay.osier, absent)),
+        );
         // Handing this thread's tasks to another would be most of an idle relay's work.
         if completion.imports().has_changes() {
             block_in_place(|| completion.imports().update());
@@ -49,14 +52,27 @@ fn report(health: &Health, cause: Option<String>) {
     }
 }
 
-fn absence((topic, archive): (TopicId, NodeId)) -> String {
-    let topic = topic.short();
+fn absence(osier: &Osier, (id, archive): (TopicId, NodeId)) -> String {
+    let topic = id.short();
+    let remedy = match block_in_place(|| source_of_trust(osier, id, archive)) {
+        Some("grant") => format!("run `osier revoke {topic} {archive}` on the topic's owner"),
+        _ => format!("run `osier trust rm {topic} {archive}` on each node"),
+    };
     format!(
         "the archive {} of topic {topic} is away, and may have accepted events. Start it, or make it reachable. If it is gone for \
-         good, run `osier revoke {topic} {archive}` on the topic's owner. If the owner is the one that is gone, run \
-         `osier trust rm {topic} {archive}` on each node",
+         good, {remedy}, and keep it off",
         archive.short()
     )
+}
+
+fn source_of_trust(osier: &Osier, topic: TopicId, archive: NodeId) -> Option<&'static str> {
+    let topic = osier.topic(topic).ok()?;
+    // An owner may have granted itself a rank, but cannot be revoked.
+    if archive == topic.owner() {
+        return None;
+    }
+    let mut rows = topic.trust_list().ok()?.into_iter();
+    rows.find(|row| row.node == archive).map(|row| row.source)
 }
 
 fn unfinished(topic: TopicId, record: &ImportRecord, count: usize) -> String {

@@ -152,7 +152,7 @@ fn objection(
     } else if buckets::is_own_bucket_rolled_back(base, writer, marker.time) {
         "it was rolled back: this node has read a later upload".to_owned()
     } else if writer == base.me && history.is_recovering() {
-        "other nodes may hold what this node took later".to_owned()
+        "other nodes may hold what it took later".to_owned()
     } else {
         let ahead = history.archives_ahead(base).pop()?;
         format!(
