@@ -64,6 +64,8 @@ function reportUsage(when) {
 
 /** @param {string} when */
 async function reportIdleTraffic(when) {
+  // The minute after a mishap can have ten times the traffic.
+  await sleep(IDLE_MS);
   const relayed = () => community.servers.reduce((sum, { network }) => sum + network.bytes, 0);
   const before = relayed();
   await sleep(IDLE_MS);
