@@ -89,7 +89,7 @@ fn accept(context: &TopicContext, state: &TopicState) -> String {
     };
     // A restored node does not list those, and a write before they are back can fork.
     let late = if context.detail.is_recovering {
-        ", also any that joined after the backup or the last upload"
+        ", even those newer than the backup"
     } else {
         ""
     };
