@@ -233,6 +233,26 @@ impl Log {
         })
     }
 
+    /// Whether a device has had no write access since another node was the sequencer. It replays the chain.
+    pub fn has_inherited_cut(&self, topic: TopicId, device: NodeId) -> bool {
+        let records = self.records();
+        let sequencer = self.roster().sequencer();
+        let Some(last_inherited) = records
+            .iter()
+            .rposition(|record| record.signer() != sequencer)
+        else {
+            return false;
+        };
+        let mut chain = Chain::found(records[0].clone()).expect("it was valid before");
+        for (at, record) in records.iter().enumerate().skip(1) {
+            chain.push(record).expect("it was valid before");
+            if at >= last_inherited && chain.roster.cut(topic, device).is_none() {
+                return false;
+            }
+        }
+        true
+    }
+
     /// Whether any term of the chain names this node.
     pub fn was_sequencer(&self, node: NodeId) -> bool {
         self.chain

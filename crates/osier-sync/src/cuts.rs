@@ -27,7 +27,7 @@ pub(crate) enum CutQuestion {
 pub(crate) struct Review {
     pub(crate) topic: TopicId,
     pub(crate) log: Arc<Log>,
-    /// Entries that this node has announced and then lost. It has counted them, so they precede any removal since.
+    /// Entries that this node has announced and then lost. It has counted them, so they precede the removals that it has recorded.
     pub(crate) announced: Vec<EntryHash>,
     /// Whether what this node lacks is given up.
     pub(crate) may_shorten: bool,
@@ -128,7 +128,7 @@ impl Review {
                 (cut, beyond)
             } else if quarantined.contains(&device) || may_lack_part(view, &cut)? {
                 let held = Held::read(view, device)?;
-                let (cut, found) = self.revise(&held, &cut, named.is_some())?;
+                let (cut, found) = self.revise(device, &held, &cut, named.is_some())?;
                 let beyond = keep_disputes(&held, named, found, &cut);
                 (cut, beyond)
             } else {
@@ -147,6 +147,7 @@ impl Review {
 
     fn revise(
         &self,
+        device: NodeId,
         held: &Held<'_>,
         cut: &Cut,
         has_dispute: bool,
@@ -161,9 +162,14 @@ impl Review {
             Cut::new(spans, CUT_SPANS_MAX)
         };
 
-        let announced = held
+        let mut announced: Vec<Tip> = held
             .places()
-            .filter(|(_, hash)| self.announced.contains(hash));
+            .filter(|(_, hash)| self.announced.contains(hash))
+            .collect();
+        // This node may have counted them before it heard of another sequencer's removal.
+        if !announced.is_empty() && self.log.has_inherited_cut(self.topic, device) {
+            announced.clear();
+        }
         let (mut spans, mut counted) = held.spans_from(cut.tips().chain(announced))?;
         if has_dispute {
             spans = held.without_disputed(&spans, cut)?;

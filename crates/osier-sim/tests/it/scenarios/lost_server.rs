@@ -113,6 +113,28 @@ fn a_server_that_was_put_back_raises_a_cut_to_what_it_has_announced() {
     }
 }
 
+/// `CLO-16`: the removal is its own, although the roster began with another server.
+#[test]
+fn a_successor_that_was_put_back_raises_a_cut_too() {
+    let mut world = club(NodeSpec::peer());
+    replace(&mut world);
+    for node in [SERVER, AUTHOR, WITNESS] {
+        bring_back(&mut world, node);
+    }
+    world.stop(SERVER);
+    world.run_for(30 * SEC);
+    world.act(&Action::BackUp { node: SPARE });
+    write(&mut world, AUTHOR, 5);
+    world.run_for(10 * SEC);
+    stop_all(&mut world);
+    world.roll_back(SPARE);
+    world.start(SPARE);
+    world.run_for(30 * SEC);
+    world.change_roster(SPARE, removal(&world, AUTHOR));
+    bring_back(&mut world, WITNESS);
+    assert_eq!([SPARE, WITNESS].map(|node| entries(&world, node)), [5, 5]);
+}
+
 /// `CMP-219`.
 #[test]
 fn a_removed_device_learns_from_its_cut_what_was_delivered() {
