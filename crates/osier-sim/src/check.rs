@@ -78,6 +78,8 @@ pub(crate) struct Holdings {
     at: BTreeMap<EntryHash, Lsn>,
     /// A replay node may have pruned entries below this key.
     floor: Option<OrderKey>,
+    /// What has left its cache, unless a revocation took it out.
+    evicted: BTreeSet<EntryHash>,
     last: Lsn,
 }
 
@@ -253,6 +255,18 @@ impl Checks {
 
     pub(crate) fn floor(&self, node: NodeIndex, topic: TopicId) -> Option<OrderKey> {
         self.holdings.get(&(node, topic))?.floor
+    }
+
+    /// The evicted entries that have not come back.
+    pub(crate) fn evicted(&self, node: NodeIndex, topic: TopicId) -> Vec<EntryHash> {
+        self.holdings
+            .get(&(node, topic))
+            .map_or_default(|holdings| {
+                let evicted = holdings.evicted.iter().copied();
+                evicted
+                    .filter(|hash| !holdings.at.contains_key(hash))
+                    .collect()
+            })
     }
 
     /// How many entries a node ever stored, including those removed since.

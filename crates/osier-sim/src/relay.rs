@@ -10,10 +10,13 @@
 //! deletions, so its index is compared only with its own log. Client connections and live delivery
 //! are not simulated; `osier-relay` tests them.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use bytes::Bytes;
-use osier_core::TopicId;
+use osier_core::{Entry, EntryHash, TopicId, Verified};
 use osier_nostr::{
     ENTRY_KIND, Event, EventId, Filter, Page, Seconds,
     groups::Groups,
@@ -49,6 +52,8 @@ pub(crate) struct NostrWorkload {
     /// Every valid event generated, by its JSON.
     known: BTreeMap<Bytes, Event>,
     order: Vec<Event>,
+    /// The valid events of each entry that a node has stored.
+    of_entry: BTreeMap<EntryHash, Vec<Event>>,
 }
 
 impl NostrWorkload {
@@ -57,7 +62,20 @@ impl NostrWorkload {
             rng: Rng::new(seed, RngStream::NostrWorkload),
             known: BTreeMap::new(),
             order: Vec::new(),
+            of_entry: BTreeMap::new(),
         }
+    }
+
+    pub(crate) fn note_stored(&mut self, entry: &Verified<Entry>) {
+        if entry.header().kind() == ENTRY_KIND && !self.of_entry.contains_key(&entry.hash()) {
+            let events = self.events_in(entry).cloned().collect();
+            self.of_entry.insert(entry.hash(), events);
+        }
+    }
+
+    fn events_in(&self, entry: &Entry) -> impl Iterator<Item = &Event> {
+        let items = entry.items().iter().filter_map(|item| item.bytes());
+        items.filter_map(|item| self.known.get(item))
     }
 
     /// Generates the items of one entry.
@@ -203,26 +221,32 @@ pub(crate) fn served(index: &EventIndex) -> Vec<EventId> {
     }
 }
 
-/// The same, computed from the logs by the oracle.
+/// The same, computed from the logs by the oracle. The events of `evicted` entries are gone, but what they have
+/// deleted or replaced stays hidden (`NOS-247`).
 pub(crate) fn expected(
     events: &NostrWorkload,
     storage: &Storage,
     topics: &[TopicId],
+    evicted: &[EntryHash],
 ) -> Vec<EventId> {
     let mut oracle = Oracle::default();
+    let gone = evicted.iter().filter_map(|hash| events.of_entry.get(hash));
+    gone.flatten().for_each(|event| oracle.receive(event));
+    let mut held = BTreeSet::new();
     for topic in topics {
         for entry in read_log(&*storage.view(*topic), Lsn::START).values() {
             if entry.header().kind() != ENTRY_KIND {
                 continue;
             }
-            let items = entry.items().iter().filter_map(|item| item.bytes());
-            items
-                .filter_map(|item| events.known.get(item))
-                .for_each(|event| oracle.receive(event));
+            for event in events.events_in(entry) {
+                oracle.receive(event);
+                held.insert(event.id());
+            }
         }
     }
     let found = oracle.matching(&Filter::default(), &everyone(), seconds(COMPARED));
-    found.into_iter().map(Event::id).collect()
+    let ids = found.into_iter().map(Event::id);
+    ids.filter(|id| held.contains(id)).collect()
 }
 
 fn everyone() -> Viewer {

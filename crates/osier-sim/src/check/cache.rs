@@ -41,6 +41,7 @@ impl World {
             // One that an earlier commit has moved, because it gained text, is not reported again.
             place.is_some_and(|place| place <= holdings.last)
         });
+        holdings.evicted.extend(&gone);
         if let Some(watch) = self.checks.watches.get_mut(&(node, topic)) {
             // A fork is found again when its entries return.
             watch.forked.clear();

@@ -22,6 +22,11 @@ impl World {
 
     /// These entries have stopped counting on a node.
     pub(crate) fn check_removed(&mut self, node: NodeIndex, topic: TopicId, removed: &[EntryHash]) {
+        if let Some(holdings) = self.checks.holdings.get_mut(&(node, topic)) {
+            for hash in removed {
+                holdings.evicted.remove(hash);
+            }
+        }
         let mut owed = removed.to_vec();
         owed.retain(|hash| {
             !self.checks.is_discarded(hash) && !self.has_offloaded_copy(node, *hash)

@@ -57,6 +57,12 @@ impl World {
         self.checks.note_commits(index, &commits, kept);
         for commit in &commits {
             self.note_written(index, commit);
+            if let Some(events) = &mut self.nostr {
+                commit
+                    .entries
+                    .iter()
+                    .for_each(|entry| events.note_stored(entry));
+            }
             if commit
                 .notes
                 .iter()

@@ -37,11 +37,19 @@ impl World {
                 continue;
             }
             let served = relay::served(index);
-            let right = relay::expected(events, storage, &topics);
+            let evicted: Vec<_> = topics
+                .iter()
+                .flat_map(|topic| self.checks.evicted(*node, *topic))
+                .collect();
+            let right = relay::expected(events, storage, &topics, &evicted);
             if served != right {
                 let has = served.len();
                 let should = right.len();
                 return Some(format!("n{node} shows {has} events, and should {should}"));
+            }
+            // A cache is whole again once the archives have lost what it had evicted.
+            if !evicted.is_empty() && self.checks.excuses(Exemption::PrunedEvents) {
+                continue;
             }
             let (other, theirs) = first.get_or_insert_with(|| (*node, served.clone()));
             if *theirs != served {
