@@ -122,6 +122,8 @@ fn the_owner_takes_what_a_restore_and_a_revocation_have_left_with_a_member() {
                 .contains("may have been lost")
         });
         assert!(member.ok(&["status"]).contains("may have been lost"));
+        let notes = run(&member.data(), &["log", TOPIC]).stderr;
+        assert!(String::from_utf8_lossy(&notes).contains("may have been lost"));
     }
     follow_advice(&owner, "revoke");
     wait_until("it is back", || count(&keeper, "history") == 1_200);

@@ -62,6 +62,12 @@ pub(super) fn note_if_partial(context: &Context, topic: &Topic) {
         )),
         Phase::Synced | Phase::Offline => {}
     }
+    if topic.status.lost_before.is_some() {
+        context.out.note(format!(
+            "entries may be left out: some may have been lost with a server; {} says when",
+            context.command("status")
+        ));
+    }
     if topic.coverage != Coverage::Complete {
         let setting = if topic.light {
             "limits.cache_bytes"
