@@ -98,6 +98,10 @@ impl<'a> PurgeChecker<'a> {
         if !is_retained {
             report.find("nostr_retained", format!("{id:?} would never be dropped"));
         }
+        // The review writes the remaining rows.
+        if self.snapshot.awaits_review(position)? {
+            return Ok(());
+        }
         for owner in nip09::owners(event).filter(|owner| nip09::may_delete(owner, event)) {
             let row = tables.deleted_time.get(&key::deletion(&id, &owner))?;
             let found = row.map(|row| row::decode_until(*row.value()));

@@ -15,7 +15,10 @@ use crate::{
         key::{self, Facet, concat, part},
         meta,
     },
-    query::{cursor::Window, view::EventView},
+    query::{
+        cursor::Window,
+        view::{EventView, Snapshot},
+    },
     write::apply::EventWriter,
 };
 
@@ -26,6 +29,22 @@ const STEP_EVENTS: usize = 64;
 
 /// Rows visited per transaction after a topic was left or recalled.
 const SWEEP_ROWS: usize = 16_384;
+
+/// A retained copy has no compact rows, so only its position counts.
+fn review_of_retained(position: &ItemLocation) -> [u8; 57] {
+    concat(&[&[0; 44], &key::position(position)])
+}
+
+impl Snapshot {
+    /// Whether a retained copy is offloaded, and has yet to be read back for effects that have arrived since.
+    pub(crate) fn awaits_review(&self, position: &ItemLocation) -> Result<bool, redb::Error> {
+        let Some(offloaded) = &self.offloaded else {
+            return Ok(false);
+        };
+        let review = offloaded.reviews.get(&review_of_retained(position))?;
+        Ok(review.is_some())
+    }
+}
 
 impl<'a> EventWriter<'a> {
     /// Collects the offloaded events that may have a facet.
@@ -62,13 +81,11 @@ impl<'a> EventWriter<'a> {
         Ok(marked)
     }
 
-    /// Marks a retained copy that is offloaded. It has no compact rows, so only its position
-    /// counts.
+    /// Marks a retained copy that is offloaded.
     pub(crate) fn review_later(&self, position: &ItemLocation) -> Result<(), redb::Error> {
-        let review = concat(&[&[0; 44], &key::position(position)]);
         OffloadTables::create(self.txn)?
             .reviews
-            .insert(&review, ())?;
+            .insert(&review_of_retained(position), ())?;
         Ok(())
     }
 
