@@ -24,7 +24,7 @@ fn the_seeds_that_once_failed_pass() {
     let latest = [
         210_903, 211_203, 211_542, 219_517, 219_864, 220_468, 227_765, 229_132, 231_939, 236_187,
         241_074, 243_618, 246_449, 248_346, 257_502, 258_314, 261_684, 264_508, 281_212, 285_828,
-        292_122, 295_364, 296_456,
+        292_122, 295_364, 296_456, 297_648,
     ]
     .map(|seed| (seed, Knobs::draw(seed)));
     let (failures, _) = run(earlier.chain(later).map(without_visits).chain(latest));

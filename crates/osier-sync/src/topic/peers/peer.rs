@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use osier_core::{Instant, Role, SessionId, StateHash, Timestamp, TokenBucket};
+use osier_core::{Instant, Role, SessionId, StateHash, StoreId, Timestamp, TokenBucket};
 use osier_policy::{Backoff, Heard, Outcome, Phase, RefuseReason};
 use osier_session::{Gossip, GossipMessage};
 use osier_status::ProviderOutcome;
@@ -255,9 +255,17 @@ impl Peer {
         self.comparison.exchanged = now;
         self.presented = Some(Presented {
             heard: Arc::clone(heard),
+            at: now,
             is_covered: false,
             is_in_reach: is_fresh && self.is_reached(),
         });
+    }
+
+    /// Whether it has presented another store since `began`.
+    pub(crate) fn has_renewed(&self, store: StoreId, began: Instant) -> bool {
+        self.presented.as_ref().is_some_and(|presented| {
+            presented.at > began && presented.heard.checkpoint.store != store
+        })
     }
 
     pub(crate) fn cover_presented(&mut self, heard: &Arc<Heard>) {

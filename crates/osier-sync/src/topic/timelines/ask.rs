@@ -62,7 +62,10 @@ impl Timelines {
                 if self.is_stale(completion, *node, evidence, wanted) {
                     evidence.stale_since.get_or_insert(cx.now);
                 }
+                // An archive takes a new store id when it finds that it has lost entries (`STO-212`).
+                let store = evidence.checkpoint.checkpoint.store;
                 if is_void(evidence.began)
+                    || peer.is_some_and(|peer| peer.has_renewed(store, evidence.began))
                     || evidence.expires_at().is_some_and(|at| at <= cx.now)
                     || evidence.is_overtaken(wanted, horizon, floor)
                 {
