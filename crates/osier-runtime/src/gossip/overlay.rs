@@ -20,7 +20,7 @@ use rand_core::SeedableRng;
 
 use super::{
     membership::{Change, Membership},
-    wire::{MESSAGE_BYTES_MAX, SwarmId},
+    wire::{self, MESSAGE_BYTES_MAX, SwarmId},
 };
 use crate::{
     limit::{
@@ -197,6 +197,14 @@ impl Overlay {
     ) {
         if !self.swarm_admits(&swarm, &from) {
             return;
+        }
+        // iroh-gossip ignores a neighbour's join until that neighbour has answered its first reply. If the reply was
+        // lost, the neighbour would stay outside the swarm for as long as its connection lives.
+        let membership = self.swarms.get(&swarm);
+        if membership.is_some_and(|membership| membership.is_neighbor(&from))
+            && wire::is_join(&message)
+        {
+            self.handle(InEvent::RecvMessage(from, wire::acceptance(swarm)), now);
         }
         let before = self.outputs.len();
         self.handle(InEvent::RecvMessage(from, message), now);

@@ -25,6 +25,26 @@ pub(super) const MESSAGE_BYTES_MAX: usize = 4096;
 const ID_BYTES: usize = 32;
 const LENGTH_BYTES: usize = 4;
 
+// iroh-gossip keeps its messages private, so they are told apart and built by their encoding.
+const MEMBERSHIP: u8 = 0;
+const JOIN: u8 = 0;
+const NEIGHBOR: u8 = 4;
+const HIGH_PRIORITY: u8 = 0;
+
+pub(super) fn is_join(message: &Message<EndpointId>) -> bool {
+    matches!(message.kind(), MessageKind::Control)
+        && postcard::to_vec(message)
+            .is_ok_and(|bytes| bytes[ID_BYTES..].starts_with(&[MEMBERSHIP, JOIN]))
+}
+
+/// The message with which a peer accepts this node as its neighbour.
+pub(super) fn acceptance(swarm: SwarmId) -> Message<EndpointId> {
+    let no_addresses: Option<Bytes> = None;
+    let fields = (swarm, MEMBERSHIP, NEIGHBOR, HIGH_PRIORITY, no_addresses);
+    let bytes = postcard::to_vec(&fields).expect("it has a known length");
+    postcard::from_bytes(&bytes).expect("that is the encoding of `Neighbor`")
+}
+
 #[derive(Debug, Clone)]
 pub(super) struct Frame {
     pub(super) swarm: SwarmId,

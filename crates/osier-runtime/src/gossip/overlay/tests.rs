@@ -59,6 +59,41 @@ fn the_overlay_survives_a_protocol_panic() {
     assert_eq!(heard.last().unwrap(), b"near"[..]);
 }
 
+/// Passes on what one overlay sends, and returns how many messages that were.
+fn deliver((from, id): (&mut Overlay, EndpointId), to: &mut Overlay, now: Instant) -> usize {
+    let mut count = 0;
+    while let Some(output) = from.poll() {
+        if let Output::Send(_, message) = output {
+            to.received(id, (SWARM, message), now);
+            count += 1;
+        }
+    }
+    count
+}
+
+#[test]
+fn a_join_is_answered_again_after_its_reply_was_lost() {
+    let now = Instant::now();
+    let topic = osier_core::testing::topic();
+    let mut contact = overlay(now);
+    let mut joiner = Overlay::new(peer(1), [1; 32], SharedCounters::default());
+    joiner.join(topic, SWARM, vec![peer(9)], now);
+    deliver((&mut joiner, peer(1)), &mut contact, now);
+    while contact.poll().is_some() {}
+    assert!(contact.is_neighbor(&peer(1)) && !joiner.is_neighbor(&peer(9)));
+
+    // The later joins come from a neighbour, and must not start an endless exchange.
+    for _ in 0..3 {
+        joiner.join_peers(topic, vec![peer(9)], now);
+        let has_ended = (0..5).any(|_| {
+            let asked = deliver((&mut joiner, peer(1)), &mut contact, now);
+            asked + deliver((&mut contact, peer(9)), &mut joiner, now) == 0
+        });
+        assert!(has_ended);
+        assert!(contact.is_neighbor(&peer(1)) && joiner.is_neighbor(&peer(9)));
+    }
+}
+
 #[test]
 fn leaving_disconnects_and_forgets_the_swarm() {
     let now = Instant::now();
