@@ -55,7 +55,6 @@ pub(crate) struct Peers {
 #[derive(Debug, Clone)]
 pub(crate) struct Presented {
     pub(crate) heard: Arc<Heard>,
-    pub(super) at: Instant,
     pub(super) is_covered: bool,
     /// Whether the peer has been in reach, and this node awake, ever since.
     pub(crate) is_in_reach: bool,

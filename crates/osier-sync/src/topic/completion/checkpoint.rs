@@ -139,10 +139,7 @@ impl Completion {
         let is_fresh = opened >= base.awake_since();
         let peer = base.peer_mut(heard.node, cx.now);
         let is_reached = peer.is_reached();
-        let store = peer
-            .presented()
-            .map(|presented| presented.heard.checkpoint.store);
-        let is_renewed = store.is_some_and(|store| store != heard.checkpoint.store);
+        let is_renewed = peer.presents_other_store(heard.checkpoint.store);
         let is_void = is_renewed && peer.proof().is_some();
         peer.present(heard, is_fresh, cx.now);
         if !base.authority.is_archive(heard.node) {

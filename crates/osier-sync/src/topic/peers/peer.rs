@@ -255,17 +255,16 @@ impl Peer {
         self.comparison.exchanged = now;
         self.presented = Some(Presented {
             heard: Arc::clone(heard),
-            at: now,
             is_covered: false,
             is_in_reach: is_fresh && self.is_reached(),
         });
     }
 
-    /// Whether it has presented another store since `began`.
-    pub(crate) fn has_renewed(&self, store: StoreId, began: Instant) -> bool {
-        self.presented.as_ref().is_some_and(|presented| {
-            presented.at > began && presented.heard.checkpoint.store != store
-        })
+    /// Whether its last checkpoint is of another store than `store`.
+    pub(crate) fn presents_other_store(&self, store: StoreId) -> bool {
+        self.presented
+            .as_ref()
+            .is_some_and(|presented| presented.heard.checkpoint.store != store)
     }
 
     pub(crate) fn cover_presented(&mut self, heard: &Arc<Heard>) {

@@ -64,8 +64,11 @@ impl Timelines {
                 }
                 // An archive takes a new store id when it finds that it has lost entries (`STO-212`).
                 let store = evidence.checkpoint.checkpoint.store;
+                let is_store_replaced = peer.is_some_and(|peer| {
+                    peer.presents_other_store(store) && peer.comparison.exchanged() > evidence.began
+                });
                 if is_void(evidence.began)
-                    || peer.is_some_and(|peer| peer.has_renewed(store, evidence.began))
+                    || is_store_replaced
                     || evidence.expires_at().is_some_and(|at| at <= cx.now)
                     || evidence.is_overtaken(wanted, horizon, floor)
                 {
