@@ -233,24 +233,28 @@ impl Log {
         })
     }
 
-    /// Whether a device has had no write access since another node was the sequencer. It replays the chain.
-    pub fn has_inherited_cut(&self, topic: TopicId, device: NodeId) -> bool {
+    /// Those of `devices` that have had no write access since another node was the sequencer. It replays the chain.
+    pub fn cut_by_earlier_sequencer(
+        &self,
+        topic: TopicId,
+        mut devices: BTreeSet<NodeId>,
+    ) -> BTreeSet<NodeId> {
         let records = self.records();
         let sequencer = self.roster().sequencer();
         let Some(last_inherited) = records
             .iter()
             .rposition(|record| record.signer() != sequencer)
         else {
-            return false;
+            return BTreeSet::new();
         };
         let mut chain = Chain::found(records[0].clone()).expect("it was valid before");
         for (at, record) in records.iter().enumerate().skip(1) {
             chain.push(record).expect("it was valid before");
-            if at >= last_inherited && chain.roster.cut(topic, device).is_none() {
-                return false;
+            if at >= last_inherited {
+                devices.retain(|device| chain.roster.cut(topic, *device).is_some());
             }
         }
-        true
+        devices
     }
 
     /// Whether any term of the chain names this node.

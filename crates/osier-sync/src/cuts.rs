@@ -3,7 +3,7 @@
 //! It keeps one invariant: it holds all of each span. A node that has drained it can then tell every entry of a span from
 //! one that the removed device has signed since.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{cell::LazyCell, collections::BTreeSet, sync::Arc};
 
 use osier_core::{Cut, CutSpan, EntryHash, NodeId, TopicId, WriteAccess, limit::CUT_SPANS_MAX};
 use osier_roster::{Beyond, Log, LostCut, Revision};
@@ -113,8 +113,12 @@ impl Review {
                 .into_iter()
                 .flat_map(osier_roster::Topic::cut_devices),
         );
+        let inherited = LazyCell::new(|| {
+            self.log
+                .cut_by_earlier_sequencer(self.topic, devices.clone())
+        });
         let mut revisions = Vec::new();
-        for device in devices {
+        for &device in &devices {
             let WriteAccess::UpTo(cut) = roster.write_access(self.topic, device) else {
                 continue;
             };
@@ -128,7 +132,15 @@ impl Review {
                 (cut, beyond)
             } else if quarantined.contains(&device) || may_lack_part(view, &cut)? {
                 let held = Held::read(view, device)?;
-                let (cut, found) = self.revise(device, &held, &cut, named.is_some())?;
+                let mut announced: Vec<Tip> = held
+                    .places()
+                    .filter(|(_, hash)| self.announced.contains(hash))
+                    .collect();
+                // This node may have counted them before it heard of another sequencer's removal.
+                if !announced.is_empty() && inherited.contains(&device) {
+                    announced.clear();
+                }
+                let (cut, found) = self.revise(&held, &cut, announced, named.is_some())?;
                 let beyond = keep_disputes(&held, named, found, &cut);
                 (cut, beyond)
             } else {
@@ -147,9 +159,9 @@ impl Review {
 
     fn revise(
         &self,
-        device: NodeId,
         held: &Held<'_>,
         cut: &Cut,
+        announced: Vec<Tip>,
         has_dispute: bool,
     ) -> Result<(Cut, Option<Beyond>), ViewError> {
         // An offloaded entry cannot be set aside, so it must go on counting.
@@ -162,14 +174,6 @@ impl Review {
             Cut::new(spans, CUT_SPANS_MAX)
         };
 
-        let mut announced: Vec<Tip> = held
-            .places()
-            .filter(|(_, hash)| self.announced.contains(hash))
-            .collect();
-        // This node may have counted them before it heard of another sequencer's removal.
-        if !announced.is_empty() && self.log.has_inherited_cut(self.topic, device) {
-            announced.clear();
-        }
         let (mut spans, mut counted) = held.spans_from(cut.tips().chain(announced))?;
         if has_dispute {
             spans = held.without_disputed(&spans, cut)?;
