@@ -12,6 +12,7 @@ pub(crate) mod message;
 mod reactions;
 mod replies;
 mod stored;
+mod unread;
 mod value;
 mod values;
 

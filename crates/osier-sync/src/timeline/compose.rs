@@ -6,19 +6,18 @@ use std::{
     sync::Arc,
 };
 
-use osier_core::{
-    Away, EntryHash, NodeId, Retraction, Seq, StoreId, SubjectId, Timestamp, TopicId,
-};
+use osier_core::{Away, EntryHash, NodeId, Retraction, Seq, SubjectId, Timestamp, TopicId};
 use osier_policy::Archived;
 use osier_session::{
     Anchor, Lookup, Lsn, Mark, MarkRange, Members, MessageSet, ReadMark, ScreenPart, Subjects,
-    UnreadCount, UnreadQuery, View, ViewError, saved_entries, withheld_labels,
+    UnreadCount, View, ViewError, saved_entries, withheld_labels,
 };
 
 use super::{
     Messages, RevokedWriters, Scope, TimelineState, TimelineVerdict, ValuesDue, Wanted, horizon,
     message::{Message, Removal, Unproven},
     stored::{NEW_ENTRIES_MAX, Stored, stored_message},
+    unread::{self, own_log_id},
     value::Values,
     values::{OwnEntries, Sources, StoredValues},
 };
@@ -170,9 +169,9 @@ impl Composer {
                 composition.read_mark = self.read_mark.clone();
             }
             Scope::Unread(query) => {
-                composition.unread = self.count(view, state, &query)?;
+                composition.unread = unread::count(view, state, &query, self.me)?;
                 if composition.unproven.is_none() {
-                    composition.unproven = inexactness(&query, composition.unread);
+                    composition.unproven = unread::inexactness(&query, composition.unread);
                 }
             }
             Scope::Values(_) => {}
@@ -337,20 +336,6 @@ impl Composer {
         }
         self.stored_values = stored;
         Ok(())
-    }
-
-    fn count(
-        &self,
-        view: &dyn View,
-        state: Option<&TimelineState>,
-        query: &UnreadQuery,
-    ) -> Result<UnreadCount, ViewError> {
-        let counts = state.iter().flat_map(|state| &state.unread);
-        if let Some(found) = counts.max_by_key(|found| found.precedence()) {
-            return Ok(*found);
-        }
-        let own_log = state.and_then(|state| state.own_log);
-        query.count(view, own_log.map(|store| own_log_id(store, view)), self.me)
     }
 
     const fn set(&self) -> MessageSet {
@@ -645,21 +630,6 @@ fn read_mark(view: &dyn View, state: Option<&TimelineState>, shown: &Composition
         positions.dedup();
     }
     ReadMark::new(time, positions)
-}
-
-/// The id under which a node counts in its own log. Entries that have left the log can return at new positions, as after
-/// a change of role, so each removal makes it another log.
-fn own_log_id(store: StoreId, view: &dyn View) -> StoreId {
-    let id = u128::from_be_bytes(*store.as_bytes());
-    StoreId::from_bytes(id.wrapping_add(view.point().pruned.into()).to_be_bytes())
-}
-
-/// Why a count is not proven although its source is (`VAL-12`).
-fn inexactness(query: &UnreadQuery, found: UnreadCount) -> Option<Unproven> {
-    if found.is_by_date {
-        return Some(Unproven::CountedByDate);
-    }
-    query.was_given_up(found).then_some(Unproven::CountGivenUp)
 }
 
 /// Reads the messages that arrived live.

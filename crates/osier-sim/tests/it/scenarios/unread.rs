@@ -1,14 +1,18 @@
 //! An unread count is exact, or not proven (`VAL-12`).
 
-use osier_core::testing::Chain;
+use osier_core::{Role, testing::Chain};
 use osier_session::{ReadMark, limit::UNREAD_EXAMINED_MAX};
-use osier_sim::{NodeSpec, SEC, World};
+use osier_sim::{MS, NodeSpec, SEC, World};
 use osier_sync::Composition;
 
-use super::support::{running, start_all, world, write};
+use super::{
+    support::{no_violation, running, start_all, world, write},
+    value::{author, newest, three_nodes, with_values},
+};
 
 const SERVER: usize = 0;
 const MEMBER: usize = 1;
+const OTHER: usize = 2;
 
 fn count(world: &mut World, since: ReadMark) -> Composition {
     let view = world.open_unread(MEMBER, 0, since);
@@ -64,4 +68,55 @@ fn a_count_that_stops_among_other_entries_is_not_proven() {
     world.run_for(5 * SEC);
     let shown = count(&mut world, ReadMark::START);
     assert!(shown.unread.has_more && shown.unproven.is_some());
+}
+
+#[test]
+fn unread_messages_are_counted_by_arrival() {
+    let mut world = three_nodes();
+    start_all(&mut world);
+    world.publish(SERVER, 0, 200);
+    let timeline = world.open_timeline(MEMBER, 0, None, 10);
+    world.run_for(5 * SEC);
+    let read = world.screen(timeline).read_mark;
+    world.deliver(SERVER, [author(&world, 0).next(b"written offline")]);
+    world.publish(OTHER, 0, 2);
+    world.publish(MEMBER, 0, 5);
+    world.set_value((OTHER, 0), None, "name", Some("no message"));
+    world.run_for(2 * SEC);
+    for (since, expected) in [(read, 3), (ReadMark::START, 203)] {
+        let count = world.open_unread(MEMBER, 0, since);
+        world.run_for(200 * MS);
+        let screen = world.screen(count);
+        assert_eq!(
+            (screen.unread.count, screen.unread.is_by_date),
+            (expected, false)
+        );
+        assert_eq!(screen.unproven, None);
+    }
+    no_violation(&world);
+}
+
+/// The mark names only the log of the archive that lags.
+#[test]
+fn a_count_by_position_does_not_hide_the_messages_of_another_archive() {
+    let light = NodeSpec::light(100).trusting(OTHER, 100, Role::Archive);
+    let mut world = with_values(vec![NodeSpec::archive(), light, NodeSpec::archive()], None);
+    start_all(&mut world);
+    world.publish(SERVER, 0, 1);
+    world.run_for(10 * SEC);
+    world.stop(SERVER);
+    let window = world.open_timeline(MEMBER, 0, None, 10);
+    newest(&mut world, window, 10 * SEC);
+    let mark = world.screen(window).read_mark;
+    world.start(SERVER);
+    world.run_for(30 * SEC);
+
+    world.partition(&[SERVER], &[OTHER]);
+    world.publish(SERVER, 0, 3);
+    world.run_for(SEC);
+    let count = world.open_unread(MEMBER, 0, mark);
+    world.run_for(SEC);
+    let shown = world.screen(count);
+    assert_eq!((shown.unread.count, shown.unread.is_by_date), (3, true));
+    assert!(shown.unproven.is_some());
 }

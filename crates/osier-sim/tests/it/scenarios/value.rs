@@ -1,7 +1,7 @@
 //! Values on a light node (`specs/21-values.md`), where random runs are too small or too mild to test them.
 
 use osier_core::{Control, Entry, Role, Verified, testing::Chain};
-use osier_session::{Mark, ReadMark};
+use osier_session::Mark;
 use osier_sim::{Flaw, MS, NodeSpec, SEC, World};
 use osier_sync::{Message, Rule, TimelineId, Values};
 
@@ -11,20 +11,20 @@ const ARCHIVE: usize = 0;
 const LIGHT: usize = 1;
 const OTHER: usize = 2;
 
-fn with_values(specs: Vec<NodeSpec>, flaw: Option<Flaw>) -> World {
+pub(super) fn with_values(specs: Vec<NodeSpec>, flaw: Option<Flaw>) -> World {
     tuned(specs, |knobs| {
         knobs.values = 1;
         knobs.canary = flaw.map_or(0, |flaw| flaw as u64);
     })
 }
 
-fn three_nodes() -> World {
+pub(super) fn three_nodes() -> World {
     let light = NodeSpec::light(100);
     with_values(vec![NodeSpec::archive(), light.clone(), light], None)
 }
 
 /// An author who is no node, and has written an hour ago.
-fn author(world: &World, n: u64) -> Chain {
+pub(super) fn author(world: &World, n: u64) -> Chain {
     let mut chain = Chain::in_topic(10_000 + n, world.topic(0));
     chain.at(world.wall(ARCHIVE).as_millis() - 3_600_000 + n);
     chain
@@ -44,7 +44,7 @@ fn texts(values: &Values) -> Vec<&str> {
 }
 
 /// The last message of a window, which must be proven after `span`.
-fn newest(world: &mut World, timeline: TimelineId, span: u64) -> Message {
+pub(super) fn newest(world: &mut World, timeline: TimelineId, span: u64) -> Message {
     world.run_for(span);
     no_violation(world);
     let mut screen = world.screen(timeline);
@@ -543,33 +543,6 @@ fn an_old_value_costs_the_same_with_any_history() {
     );
 }
 
-/// `VAL-12`.
-#[test]
-fn unread_messages_are_counted_by_arrival() {
-    let mut world = three_nodes();
-    start_all(&mut world);
-    world.publish(ARCHIVE, 0, 200);
-    let timeline = world.open_timeline(LIGHT, 0, None, 10);
-    world.run_for(5 * SEC);
-    let read = world.screen(timeline).read_mark;
-    world.deliver(ARCHIVE, [author(&world, 0).next(b"written offline")]);
-    world.publish(OTHER, 0, 2);
-    world.publish(LIGHT, 0, 5);
-    world.set_value((OTHER, 0), None, "name", Some("no message"));
-    world.run_for(2 * SEC);
-    for (since, expected) in [(read, 3), (ReadMark::START, 203)] {
-        let count = world.open_unread(LIGHT, 0, since);
-        world.run_for(200 * MS);
-        let screen = world.screen(count);
-        assert_eq!(
-            (screen.unread.count, screen.unread.is_by_date),
-            (expected, false)
-        );
-        assert_eq!(screen.unproven, None);
-    }
-    no_violation(&world);
-}
-
 #[test]
 fn a_proven_screen_with_an_overwritten_or_retracted_value_is_found() {
     for (flaw, expected) in [
@@ -596,31 +569,6 @@ fn a_proven_screen_with_an_overwritten_or_retracted_value_is_found() {
         let what = &world.violation().expect("the check fails").what;
         assert!(what.contains(expected), "{what}");
     }
-}
-
-/// `VAL-12`: the mark names only the log of the archive that lags.
-#[test]
-fn a_count_by_position_does_not_hide_the_messages_of_another_archive() {
-    let light = NodeSpec::light(100).trusting(OTHER, 100, Role::Archive);
-    let mut world = with_values(vec![NodeSpec::archive(), light, NodeSpec::archive()], None);
-    start_all(&mut world);
-    world.publish(ARCHIVE, 0, 1);
-    world.run_for(10 * SEC);
-    world.stop(ARCHIVE);
-    let window = world.open_timeline(LIGHT, 0, None, 10);
-    newest(&mut world, window, 10 * SEC);
-    let mark = world.screen(window).read_mark;
-    world.start(ARCHIVE);
-    world.run_for(30 * SEC);
-
-    world.partition(&[ARCHIVE], &[OTHER]);
-    world.publish(ARCHIVE, 0, 3);
-    world.run_for(SEC);
-    let count = world.open_unread(LIGHT, 0, mark);
-    world.run_for(SEC);
-    let shown = world.screen(count);
-    assert_eq!((shown.unread.count, shown.unread.is_by_date), (3, true));
-    assert!(shown.unproven.is_some());
 }
 
 /// `VAL-9`: the entry that clears the reaction is too old for the voter's store, and for the archive's page.
