@@ -84,7 +84,7 @@ pub use self::{
     maintenance::{
         backup::BackupReport,
         check::{CheckReport, FINDINGS_MAX, Finding},
-        restore::{Compacted, Restored, compact, restore, restore_and_compare},
+        restore::{Compacted, Restored, compact, restore},
         scrub_schedule::ScrubSchedule,
     },
     offload::storage::{OffloadFault, OffloadStorage},

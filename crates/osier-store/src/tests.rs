@@ -23,3 +23,12 @@ mod screen;
 mod value;
 mod vector;
 mod wal;
+
+use std::path::Path;
+
+use crate::{Restored, StoreError};
+
+/// A restore that does not know its node.
+fn restore(from: &Path, to: &Path, replace: bool) -> Result<Restored, StoreError> {
+    crate::restore(from, to, replace, None).map(|(restored, _)| restored)
+}

@@ -277,8 +277,7 @@ impl Home {
         replace: bool,
     ) -> Result<(Restored, Comparison)> {
         self.create()?;
-        let restored =
-            osier_store::restore_and_compare(backup, &self.store_path(), replace, self.node())?;
+        let restored = osier_store::restore(backup, &self.store_path(), replace, self.node())?;
         if !self.key_path().exists() {
             let mark = self.keyless_restore_path();
             fs::write(&mark, "").map_err(|cause| Error::file("write", &mark, cause))?;

@@ -44,12 +44,10 @@ pub struct Compacted {
 ///
 /// An existing store is an error unless `replace` is set; then it is kept under another name, even
 /// if damaged.
-pub fn restore(from: &Path, to: &Path, replace: bool) -> Result<Restored, StoreError> {
-    restore_and_compare(from, to, replace, None).map(|(restored, _)| restored)
-}
-
-/// Like [`restore`], and keeps what the member `me` has written since the backup. The second result means nothing unless a store was replaced.
-pub fn restore_and_compare(
+///
+/// What the member `me` has written since the backup is kept. The comparison means nothing unless
+/// a store was replaced.
+pub fn restore(
     from: &Path,
     to: &Path,
     replace: bool,

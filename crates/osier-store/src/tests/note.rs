@@ -5,8 +5,9 @@ use osier_core::{
     testing::topic,
 };
 
+use super::restore;
 use crate::{
-    Batch, KNOWN_PEERS_MAX, Retention, Store, StoreOptions, TopicRecord, restore, testing::SimDisk,
+    Batch, KNOWN_PEERS_MAX, Retention, Store, StoreOptions, TopicRecord, testing::SimDisk,
 };
 
 const ID: StoreId = StoreId::from_bytes([3; 16]);

@@ -5,8 +5,8 @@ use std::{assert_matches, fs};
 use osier_core::{Note, StoreId, limit::CHECKPOINT_TIPS_MAX, testing::topic};
 use osier_view::View;
 
-use super::history::chain;
-use crate::{Batch, Retention, Store, StoreFault, TopicRecord, compact, restore};
+use super::{history::chain, restore};
+use crate::{Batch, Retention, Store, StoreFault, TopicRecord, compact};
 
 const ID: StoreId = StoreId::from_bytes([3; 16]);
 

@@ -13,11 +13,11 @@ use osier_core::{
 use osier_view::{Lsn, Token, View};
 use redb::{Database, ReadableDatabase, ReadableTable};
 
-use super::{history::chain, missing_text::report_in_full};
+use super::{history::chain, missing_text::report_in_full, restore};
 use crate::{
     Batch, LogChange, Projection, Retention, Store, StoreFault, StoreOptions, TopicRecord, compact,
     file::format::FORMAT,
-    restore, schema,
+    schema,
     store::transact,
     testing::{DiskFault, SimDisk},
     wal::{path_of, record::BLOCK},
