@@ -178,7 +178,7 @@ fn join_error(error: osier::Error) -> ApiError {
     };
     ApiError::from(error).with_hint(by_platform(
         "if the space has a new server, add --addresses-of with the ticket that `osier space ticket` prints on a member",
-        "if the space has a new server, add its present ticket with the option `addressesOf`",
+        "if the space has a new server, ask for a new link, or have the app add a member's present ticket as `addressesOf`",
     ))
 }
 
