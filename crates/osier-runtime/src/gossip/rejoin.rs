@@ -1,9 +1,8 @@
 //! Rejoins neighbours that reconnected and may have restarted (`GOS-8`).
 //!
-//! This works around iroh-gossip 0.101, which ignores a neighbour's join while its own request to
-//! that neighbour is pending. A request to a killed node stays pending as long as any newer
-//! connection lives, so a node that restarts quickly would be isolated. A join in the other
-//! direction is always answered, and the answer clears the request.
+//! iroh-gossip keeps a killed node as a neighbour for as long as any newer connection with it lives.
+//! The restarted node may have connected for another topic, and never ask to join this swarm. A join
+//! from this side repairs that, whereas `Overlay::received` answers the joins that it does send.
 
 use std::{collections::BTreeMap, time::Duration};
 
