@@ -188,11 +188,13 @@ impl Ledger {
         self.hints.remove_held(entries, state) | self.handshakes.remove_held(entries, state)
     }
 
-    /// Covers a checkpoint whose tips are held, unless its signer has lost this node's trust since.
-    pub fn cover_tips(&mut self, checked: &TipsToCheck) {
-        if self.stores.latest(checked.heard().node).is_some() {
-            self.cover(checked.heard());
+    /// Covers a checkpoint whose tips are held, unless its signer has lost this node's trust since. Returns whether it is covered.
+    pub fn cover_tips(&mut self, checked: &TipsToCheck) -> bool {
+        let statement = checked.statement();
+        if self.stores.latest(statement.node).is_some() {
+            self.cover(statement);
         }
+        statement.is_held(&self.vector)
     }
 
     /// Forgets the times that a clock which was ahead has left behind. They prove nothing, and
@@ -221,8 +223,7 @@ impl Ledger {
         if heard.signed.is_none() && !self.admit_stand_in(&statement) {
             return None;
         }
-        if statement.is_of_backup() && !self.is_own(heard.node) && !self.doubt_departure(&statement)
-        {
+        if statement.is_of_backup() && !self.admit_backup(&statement) {
             return None;
         }
         let previous = self.stores.newest_of(heard.key()).cloned();

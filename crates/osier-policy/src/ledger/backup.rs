@@ -34,8 +34,15 @@ impl Statement {
 }
 
 impl Ledger {
+    /// Whether a backup's checkpoint counts. One that has undone a departure goes on counting, so that it can be covered.
+    pub(super) fn admit_backup(&mut self, backup: &Statement) -> bool {
+        self.is_own(backup.node)
+            || self.doubt_departure(backup)
+            || (backup.signed.as_ref()).is_some_and(|signed| self.knows(signed))
+    }
+
     /// Waits again for a store that was seen to leave, if its backup is from after a later start. Returns whether it does.
-    pub(super) fn doubt_departure(&mut self, backup: &Statement) -> bool {
+    fn doubt_departure(&mut self, backup: &Statement) -> bool {
         let Some(store) = self.stores.get(backup.key()) else {
             return false;
         };

@@ -44,7 +44,7 @@ impl TipsToCheck {
         self.0.checkpoint.set
     }
 
-    pub(super) fn heard(&self) -> &Heard {
+    pub(super) fn statement(&self) -> &Statement {
         &self.0
     }
 }

@@ -545,7 +545,7 @@ fn a_cover_of_one_copy_does_not_cover_the_other() {
         let uncovered = ledger.tips_to_check(u64::MAX);
         let versions: Vec<Version> = uncovered
             .iter()
-            .map(|tips| tips.heard().checkpoint.version)
+            .map(|tips| tips.statement().checkpoint.version)
             .collect();
         assert_eq!(versions, [after.checkpoint.version]);
     }

@@ -244,3 +244,24 @@ fn an_announcement_is_not_on_its_way_from_a_store_that_has_a_successor() {
     ledger.cover(&successor);
     assert_eq!(ledger.account(id(A), true), Account::Ahead);
 }
+
+/// `STO-234`.
+#[test]
+fn a_backup_that_undoes_a_departure_is_covered_like_any_checkpoint() {
+    let by_tips = |ledger: &mut Ledger| {
+        ledger.cover_tips(&ledger.tips_to_check(7)[0]);
+    };
+    let by_state = |ledger: &mut Ledger| assert!(ledger.cover_state(set(7), state(7)));
+    for cover in [by_tips, by_state] {
+        let mut ledger = in_sync();
+        ledger.leave(id(A));
+        ledger.learn(&signed_with(A, 7, 200, |checkpoint| {
+            checkpoint.version.sequence += 2 * SEQUENCES_PER_RUN;
+            *checkpoint = as_of_backup(checkpoint.clone()).unwrap();
+        }));
+        assert_eq!(account(&ledger, A), Account::Ahead);
+        cover(&mut ledger);
+        assert_eq!(account(&ledger, A), Account::Open);
+        assert_eq!(ledger.tips_to_check(7), []);
+    }
+}

@@ -55,9 +55,11 @@ impl History {
             // This node may have begun to prune since the lookup was requested.
             if base.commits.is_whole() {
                 for checkpoint in &found.covered {
-                    self.ledger.cover_tips(checkpoint);
-                    // The tips of a later checkpoint may continue where this one ends.
-                    self.inspections.repeat();
+                    // The tips of a later checkpoint may continue where this one ends. Without progress, the
+                    // next lookup would find the same.
+                    if self.ledger.cover_tips(checkpoint) {
+                        self.inspections.repeat();
+                    }
                 }
             }
         }
