@@ -118,7 +118,8 @@ impl<'a> Threads<'a> {
             };
             if fits {
                 let mark = Mark::from_parts(OrderKey { time, hash }, author, seq.get());
-                return Ok(Some((mark, outline.is_readable)));
+                let is_readable = outline.is_readable || is_offloaded_with_an_item(view, hash)?;
+                return Ok(Some((mark, is_readable)));
             }
         }
         Ok(None)
@@ -129,6 +130,12 @@ impl std::fmt::Debug for Threads<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Threads({:?})", self.view.point())
     }
+}
+
+/// A reply counts while either of its two items is left. The outline of an offloaded entry is unreadable once one is
+/// gone, so a provider that offloads would otherwise disagree with the others for good.
+fn is_offloaded_with_an_item(view: &dyn View, reply: EntryHash) -> Result<bool, ViewError> {
+    Ok(matches!(view.row(&reply)?, Some(LogRow::Offloaded(stub)) if stub.gone.len() < 2))
 }
 
 /// A node that has lost its data can get back a pointer without its reply, and continue with any message.
