@@ -132,14 +132,7 @@ impl Review {
                 (cut, beyond)
             } else if quarantined.contains(&device) || may_lack_part(view, &cut)? {
                 let held = Held::read(view, device)?;
-                let mut announced: Vec<Tip> = held
-                    .places()
-                    .filter(|(_, hash)| self.announced.contains(hash))
-                    .collect();
-                // This node may have counted them before it heard of another sequencer's removal.
-                if !announced.is_empty() && inherited.contains(&device) {
-                    announced.clear();
-                }
+                let announced = self.announced_in(&held, || inherited.contains(&device));
                 let (cut, found) = self.revise(&held, &cut, announced, named.is_some())?;
                 let beyond = keep_disputes(&held, named, found, &cut);
                 (cut, beyond)
@@ -155,6 +148,19 @@ impl Review {
         }
         revisions.retain(|revision| roster.permit_revision(revision).is_ok());
         Ok(revisions)
+    }
+
+    /// The announced entries of a device that precede its cut. There are none if the cut is inherited, because this node
+    /// may have counted them before it heard of another sequencer's removal.
+    fn announced_in(&self, held: &Held<'_>, is_inherited: impl FnOnce() -> bool) -> Vec<Tip> {
+        let places = held.places();
+        let announced: Vec<Tip> = places
+            .filter(|(_, hash)| self.announced.contains(hash))
+            .collect();
+        if !announced.is_empty() && is_inherited() {
+            return Vec::new();
+        }
+        announced
     }
 
     fn revise(
