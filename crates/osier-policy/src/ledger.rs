@@ -151,12 +151,16 @@ impl Ledger {
     /// Records that this node holds everything in a checkpoint (`CMP-207`).
     pub fn cover(&mut self, heard: &Heard) {
         if let Some(statement) = self.add(heard) {
-            self.merge([RunRow::holding(statement.point)]);
-            // The ledger may keep only later checkpoints of that store.
-            self.inherit(&statement);
-            self.stores.prove(&statement);
+            self.hold(&statement);
         }
         self.conclude();
+    }
+
+    fn hold(&mut self, statement: &Arc<Statement>) {
+        self.merge([RunRow::holding(statement.point)]);
+        // The ledger may keep only later checkpoints of that store.
+        self.inherit(statement);
+        self.stores.prove(statement);
     }
 
     /// Records that this node holds an archive's log up to a point.
@@ -173,7 +177,8 @@ impl Ledger {
         let mut equal = self.uncovered();
         equal.retain(|known| known.checkpoint.set == set && known.checkpoint.state == state);
         for statement in &equal {
-            self.cover(statement);
+            self.hold(statement);
+            self.conclude();
         }
         had_hint || !equal.is_empty()
     }
@@ -188,11 +193,13 @@ impl Ledger {
         self.hints.remove_held(entries, state) | self.handshakes.remove_held(entries, state)
     }
 
-    /// Covers a checkpoint whose tips are held, unless its signer has lost this node's trust since. Returns whether it is covered.
+    /// Covers a checkpoint whose tips are held, unless its signer has lost this node's trust since. Returns whether it is
+    /// covered, and so is not looked up again.
     pub fn cover_tips(&mut self, checked: &TipsToCheck) -> bool {
         let statement = checked.statement();
         if self.stores.latest(statement.node).is_some() {
-            self.cover(statement);
+            self.hold(statement);
+            self.conclude();
         }
         statement.is_held(&self.vector)
     }

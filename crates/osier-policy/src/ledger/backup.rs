@@ -34,11 +34,9 @@ impl Statement {
 }
 
 impl Ledger {
-    /// Whether a backup's checkpoint counts. One that has undone a departure goes on counting, so that it can be covered.
+    /// Whether a backup's checkpoint counts.
     pub(super) fn admit_backup(&mut self, backup: &Statement) -> bool {
-        self.is_own(backup.node)
-            || self.doubt_departure(backup)
-            || (backup.signed.as_ref()).is_some_and(|signed| self.knows(signed))
+        self.is_own(backup.node) || self.doubt_departure(backup)
     }
 
     /// Waits again for a store that was seen to leave, if its backup is from after a later start. Returns whether it does.

@@ -44,7 +44,7 @@ impl TipsToCheck {
         self.0.checkpoint.set
     }
 
-    pub(super) fn statement(&self) -> &Statement {
+    pub(super) const fn statement(&self) -> &Arc<Statement> {
         &self.0
     }
 }
