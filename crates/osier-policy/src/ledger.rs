@@ -217,6 +217,7 @@ impl Ledger {
     pub fn forget_coverage(&mut self) {
         let me = self.own.node();
         self.forget_held(|node| node != me);
+        self.reopen_hints();
     }
 
     /// The most urgent change since the last call.
@@ -237,7 +238,7 @@ impl Ledger {
         self.note_if(previous.is_none(), Change::Standing);
         self.handshakes.learn(&statement);
         if self.stores.learn(&statement) {
-            self.cover_hint(heard.node, statement.entries());
+            self.supersede_hint(heard.node, statement.entries());
             if previous.is_none_or(|previous| self.may_have_gained_text(&previous, &statement)) {
                 self.text.forget_node(heard.node);
             }

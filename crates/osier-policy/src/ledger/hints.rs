@@ -11,7 +11,13 @@ use serde::{Deserialize, Serialize};
 use super::{Change, Ledger};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Hints(BTreeMap<NodeId, Hint>);
+pub(super) struct Hints {
+    open: BTreeMap<NodeId, Hint>,
+    /// Each archive's last handshake that its checkpoints have yet to reach. Holding its entries closes the hint, and
+    /// pruning them opens it again.
+    #[serde(skip)]
+    shown: BTreeMap<NodeId, Hint>,
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 struct Hint {
@@ -24,22 +30,54 @@ impl Ledger {
     pub fn hint(&mut self, node: NodeId, entries: u64, state: Option<StateHash>) -> bool {
         let is_news = entries > self.announced(node);
         if is_news {
-            self.hints.0.insert(node, Hint { entries, state });
+            self.hints.open.insert(node, Hint { entries, state });
             self.note(Change::Progress);
         }
         is_news
     }
 
-    /// Records that `node` has shown a snapshot with so many entries. Returns whether that replaces
-    /// a hint.
+    /// Records that this node holds a snapshot of `node` with so many entries. Returns whether that closes a hint.
     pub fn cover_hint(&mut self, node: NodeId, entries: u64) -> bool {
         let hinted = self.hints.entries(node);
         let is_covered = hinted.is_some_and(|hinted| hinted <= entries);
         if is_covered {
-            self.hints.0.remove(&node);
+            self.hints.open.remove(&node);
             self.note(Change::Progress);
         }
         is_covered
+    }
+
+    /// Remembers the summary of an archive's handshake, for [`Self::reopen_hint`].
+    pub fn note_handshake(&mut self, node: NodeId, entries: u64, state: StateHash) {
+        if entries > self.signed_entries(node) {
+            let state = Some(state);
+            self.hints.shown.insert(node, Hint { entries, state });
+        } else {
+            self.hints.shown.remove(&node);
+        }
+    }
+
+    /// Records that this node does not hold what an archive has shown in its last handshake, because it has pruned.
+    pub fn reopen_hint(&mut self, node: NodeId) {
+        if let Some(Hint { entries, state }) = self.hints.shown.get(&node).copied() {
+            self.hint(node, entries, state);
+        }
+    }
+
+    pub(super) fn reopen_hints(&mut self) {
+        let nodes: Vec<NodeId> = self.hints.shown.keys().copied().collect();
+        for node in nodes {
+            self.reopen_hint(node);
+        }
+    }
+
+    /// Lets a checkpoint with so many entries take the place of its signer's hint.
+    pub(super) fn supersede_hint(&mut self, node: NodeId, entries: u64) {
+        self.cover_hint(node, entries);
+        let shown = &mut self.hints.shown;
+        if shown.get(&node).is_some_and(|hint| hint.entries <= entries) {
+            shown.remove(&node);
+        }
     }
 
     pub(super) fn is_hinted(&self, node: NodeId) -> bool {
@@ -49,22 +87,23 @@ impl Ledger {
 
 impl Hints {
     pub(super) fn entries(&self, node: NodeId) -> Option<u64> {
-        Some(self.0.get(&node)?.entries)
+        Some(self.open.get(&node)?.entries)
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.open.is_empty()
     }
 
     /// Returns whether any hint was removed, like the next one.
     pub(super) fn remove_held(&mut self, entries: u64, state: StateHash) -> bool {
-        let equal = self.0.extract_if(.., |_, hint| {
+        let equal = self.open.extract_if(.., |_, hint| {
             hint.state == Some(state) && hint.entries <= entries
         });
         equal.count() > 0
     }
 
     pub(super) fn retain(&mut self, counts: impl Fn(NodeId) -> bool) -> bool {
-        self.0.extract_if(.., |node, _| !counts(*node)).count() > 0
+        self.shown.retain(|node, _| counts(*node));
+        self.open.extract_if(.., |node, _| !counts(*node)).count() > 0
     }
 }

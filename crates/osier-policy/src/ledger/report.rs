@@ -132,9 +132,14 @@ impl Ledger {
     /// The most entries that a node has lately shown in any store that was not given up.
     pub fn announced(&self, node: NodeId) -> u64 {
         let hinted = self.hints.entries(node).unwrap_or(0);
+        hinted.max(self.signed_entries(node))
+    }
+
+    /// The same by its checkpoints alone.
+    pub(super) fn signed_entries(&self, node: NodeId) -> u64 {
         let stores = self.stores.of(node).filter(|store| !self.is_lost(store));
         let signed = stores.map(|store| store.newest.entries());
-        signed.fold(hinted, u64::max)
+        signed.max().unwrap_or(0)
     }
 
     /// The last checkpoint of the store that a node has now, as far as is known.

@@ -236,7 +236,7 @@ impl Inbound {
                 }
                 completion.history.cover_once_reported(base, heard);
             }
-            completion.history.cover_hint(client, entries);
+            completion.history.cover_hint(base, client, entries);
         }
         base.peer_mut(client, cx.now).note_upload();
         completion.history.mark_met(base, client);

@@ -95,3 +95,24 @@ fn a_hint_lasts_until_as_much_is_held_or_signed() {
         assert!(!ledger.has_uncovered());
     }
 }
+
+#[test]
+fn pruning_reopens_the_hint_of_a_handshake_until_a_checkpoint_has_as_much() {
+    let mut ledger = ledger();
+    ledger.note_handshake(id(A), 7, state(7));
+    ledger.meet(&signed(A, 0, 100));
+    ledger.leave(id(A));
+    assert_eq!(ledger.account(id(A), false), Account::Settled);
+
+    let mut pruned = ledger.clone();
+    pruned.forget_coverage();
+    assert_eq!(reloaded(&pruned).account(id(A), false), Account::Ahead);
+    assert_eq!(pruned.lack(id(A)), Lack::Entries(7));
+
+    // A revocation lowers the count afterwards.
+    ledger.learn(&signed(A, 7, 200));
+    let revoked = signed_with(A, 8, 300, |checkpoint| checkpoint.set = set(5));
+    ledger.learn(&revoked);
+    ledger.forget_coverage();
+    assert_eq!(ledger.announced(id(A)), 5);
+}

@@ -76,9 +76,10 @@ impl History {
             self.ledger
                 .await_checkpoint(node, entries, theirs.state, opened);
         }
+        self.ledger.note_handshake(node, entries, theirs.state);
         if !base.commits.is_whole() {
             // A timeline must not be proven between the handshake and its checkpoint (`CMP-223`).
-            self.ledger.hint(node, entries, Some(theirs.state));
+            self.ledger.reopen_hint(node);
         }
     }
 

@@ -76,9 +76,13 @@ impl History {
         }
     }
 
-    /// Records that this node holds the first `entries` that a node has announced without a checkpoint.
-    pub(crate) fn cover_hint(&mut self, node: NodeId, entries: u64) {
+    /// Records that a session has brought the first `entries` that a node has announced without a checkpoint.
+    pub(crate) fn cover_hint(&mut self, base: &Base, node: NodeId, entries: u64) {
         self.ledger.cover_hint(node, entries);
+        // A node that prunes has not kept them, so the session has only corrected the count.
+        if !base.commits.is_whole() {
+            self.ledger.reopen_hint(node);
+        }
     }
 
     /// Records that a cache holds an archive's whole log.
@@ -107,7 +111,7 @@ impl History {
     ) {
         let entries = theirs.set.count();
         if agree(&base.commits.held().summary, theirs) {
-            if self.ledger.cover_hint(node, entries) {
+            if base.commits.is_whole() && self.ledger.cover_hint(node, entries) {
                 base.facts_changed.set();
             }
         } else {

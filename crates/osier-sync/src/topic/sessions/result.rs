@@ -452,9 +452,11 @@ fn cover_provider(
         .get(&node)
         .is_some_and(|peer| peer.comparison.announced() <= session.opened());
     if is_quiet && proof.completeness != Completeness::Partial {
-        completion.history.cover_hint(node, u64::MAX);
+        completion.history.cover_hint(base, node, u64::MAX);
     }
-    completion.history.cover_hint(node, evidence.entries());
+    completion
+        .history
+        .cover_hint(base, node, evidence.entries());
     completion.history.mark_met(base, node);
     heard
 }
