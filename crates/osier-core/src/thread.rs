@@ -23,6 +23,9 @@ impl Thread {
     /// The number of the item that names the parent.
     pub const ITEM: u16 = 1;
 
+    /// How many items a reply has: its text, and that one.
+    pub const ITEMS: u16 = 2;
+
     /// The size of that item.
     pub const ITEM_BYTES: usize = PARENT_PREFIX.len() + size_of::<EntryHash>();
 
@@ -41,7 +44,7 @@ impl Thread {
 
     /// Whether a header has the kind and the number of items of a reply.
     pub fn fits(header: &EntryHeader) -> bool {
-        header.kind() == Kind::APPLICATION && header.item_count() == Self::ITEM + 1
+        header.kind() == Kind::APPLICATION && header.item_count() == Self::ITEMS
     }
 
     pub fn parse(item: &[u8]) -> Option<Self> {

@@ -104,21 +104,25 @@ impl<'a> Threads<'a> {
             let Some(outline) = view.outlines(before, 1)?.pop() else {
                 continue;
             };
-            let fits = match outline.author {
-                OutlineAuthor::Offloaded(_) => matches!(
-                    view.row(&hash)?,
-                    Some(LogRow::Offloaded(stub)) if stub.key.time == time
-                ),
+            let (fits, is_readable) = match outline.author {
+                // The outline of a stub without a header does not know that a reply has a second item.
+                OutlineAuthor::Offloaded(_) => match view.row(&hash)? {
+                    Some(LogRow::Offloaded(stub)) => (
+                        stub.key.time == time,
+                        stub.gone.len() < usize::from(Thread::ITEMS),
+                    ),
+                    _ => continue,
+                },
                 OutlineAuthor::Known(_) => {
                     let header = view.header(&hash)?;
                     let parent = view.small_item(position, Thread::ITEM, Thread::ITEM_BYTES)?;
-                    header.is_some_and(|header| may_be_reply_after(pointer, &header))
-                        && parent.is_none_or(|item| Thread::parse(&item) == Some(thread))
+                    let fits = header.is_some_and(|header| may_be_reply_after(pointer, &header))
+                        && parent.is_none_or(|item| Thread::parse(&item) == Some(thread));
+                    (fits, outline.is_readable)
                 }
             };
             if fits {
                 let mark = Mark::from_parts(OrderKey { time, hash }, author, seq.get());
-                let is_readable = outline.is_readable || is_offloaded_with_an_item(view, hash)?;
                 return Ok(Some((mark, is_readable)));
             }
         }
@@ -130,12 +134,6 @@ impl std::fmt::Debug for Threads<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Threads({:?})", self.view.point())
     }
-}
-
-/// A reply counts while either of its two items is left. The outline of an offloaded entry is unreadable once one is
-/// gone, so a provider that offloads would otherwise disagree with the others for good.
-fn is_offloaded_with_an_item(view: &dyn View, reply: EntryHash) -> Result<bool, ViewError> {
-    Ok(matches!(view.row(&reply)?, Some(LogRow::Offloaded(stub)) if stub.gone.len() < 2))
 }
 
 /// A node that has lost its data can get back a pointer without its reply, and continue with any message.

@@ -255,31 +255,33 @@ pub(crate) fn absent_items(mut row: &[u8]) -> Vec<u16> {
 /// The kind of the entry in a row. A stub or a damaged row has none.
 pub(crate) fn kind(mut row: &[u8]) -> Option<Kind> {
     let (header, ..) = preamble(&mut row)?;
-    let header = decode_canonical("stored header", header, limit::ENTRY_HEADER_BYTES_MAX);
-    header.ok().map(|header: EntryHeader| header.kind())
+    Some(parse_header(header).ok()?.kind())
 }
 
 /// Reads only the header, and whether any item has its bytes.
 pub(crate) fn outline(position: Lsn, row: &[u8]) -> Result<Outline> {
-    let (header, has_content) = if let Some(stub) = Stub::decode(row)? {
+    let (header, has_content) = match Stub::decode(row)? {
         // Records stay on disk, so a stub without a header is taken for a message.
-        if stub.header.is_empty() {
+        Some(stub) if stub.header.is_empty() => {
             return Ok(Outline {
                 position,
                 author: OutlineAuthor::Offloaded(stub.key.hash),
-                is_readable: stub.gone.is_empty(),
+                is_readable: stub.gone.len() < stub.items_min(),
             });
         }
-        (stub.header, stub.gone.is_empty())
-    } else {
-        let mut rest = row;
-        let (header, ..) = preamble(&mut rest).ok_or(Cause::Damaged(WHAT))?;
-        let mut items = std::iter::from_fn(|| next_item(&mut rest));
-        let has_content = items.any(|item| !matches!(item, StoredItem::Absent(_)));
-        (Bytes::copy_from_slice(header), has_content)
+        Some(stub) => {
+            let header = parse_header(&stub.header)?;
+            let has_content = stub.gone.len() < usize::from(header.item_count());
+            (header, has_content)
+        }
+        None => {
+            let mut rest = row;
+            let (header, ..) = preamble(&mut rest).ok_or(Cause::Damaged(WHAT))?;
+            let mut items = std::iter::from_fn(|| next_item(&mut rest));
+            let has_content = items.any(|item| !matches!(item, StoredItem::Absent(_)));
+            (parse_header(header)?, has_content)
+        }
     };
-    let header = decode_canonical("stored header", &header, limit::ENTRY_HEADER_BYTES_MAX);
-    let header: EntryHeader = header.map_err(Cause::invalid)?;
     Ok(Outline {
         position,
         author: OutlineAuthor::Known(header.author()),
@@ -303,8 +305,11 @@ pub(crate) fn decode_header(row: &[u8]) -> Result<(EntryHeader, EntryHash)> {
         Some(stub) => &*stub.header,
         None => preamble(&mut &*row).ok_or(Cause::Damaged(WHAT))?.0,
     };
-    let header = decode_canonical("stored header", bytes, limit::ENTRY_HEADER_BYTES_MAX);
-    Ok((header.map_err(Cause::invalid)?, hash(row)?))
+    Ok((parse_header(bytes)?, hash(row)?))
+}
+
+fn parse_header(bytes: &[u8]) -> Result<EntryHeader> {
+    decode_canonical("stored header", bytes, limit::ENTRY_HEADER_BYTES_MAX).map_err(Cause::invalid)
 }
 
 pub(crate) fn hash(mut row: &[u8]) -> Result<EntryHash> {

@@ -137,7 +137,9 @@ impl EntryHeader {
         self.body_len
     }
 
-    pub(crate) fn item_count(&self) -> u16 {
+    /// How many items the body has.
+    #[doc(hidden)]
+    pub fn item_count(&self) -> u16 {
         self.items
     }
 

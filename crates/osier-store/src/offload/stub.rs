@@ -36,15 +36,25 @@ pub(crate) fn is_stub(row: &[u8]) -> bool {
 
 impl Stub {
     pub(crate) fn of(entry: &Entry, keeps_header: bool) -> Self {
-        let header = keeps_header.then(|| entry.header_bytes().clone());
         let items = entry.items().iter().zip(0..);
-        Self {
+        let gone = items.filter_map(|(item, number)| Some((number, item.reason()?)));
+        let mut stub = Self {
             key: entry.order_key(),
-            header: header.unwrap_or_default(),
-            gone: items
-                .filter_map(|(item, number)| Some((number, item.reason()?)))
-                .collect(),
+            header: Bytes::new(),
+            gone: gone.collect(),
+        };
+        // Only the header says that there are items after the dropped ones.
+        let hides_items = !stub.gone.is_empty() && stub.items_min() < entry.items().len();
+        if keeps_header || hides_items {
+            stub.header = entry.header_bytes().clone();
         }
+        stub
+    }
+
+    /// How many items the entry has at least, judging by the dropped ones.
+    pub(crate) fn items_min(&self) -> usize {
+        let last = self.gone.keys().next_back();
+        last.map_or(1, |number| usize::from(*number) + 1)
     }
 
     /// Returns `None` for a row that holds its entry.

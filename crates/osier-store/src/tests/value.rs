@@ -1,20 +1,20 @@
 //! The index of values, and their erasure (`specs/21-values.md`).
 
-use std::{collections::BTreeMap, slice::from_ref};
+use std::{assert_matches, collections::BTreeMap, slice::from_ref};
 
 use osier_core::{
-    Control, DropReason, Entry, Label, Retraction, Role, SubjectId, ValueContent, Verified,
+    Control, DropReason, Entry, Kind, Label, Retraction, Role, SubjectId, ValueContent, Verified,
     Writing,
     testing::{Chain, topic},
 };
-use osier_view::{ValueRow, View};
+use osier_view::{LogRow, Lsn, ValueRow, View};
 use proptest::prelude::*;
 
 use super::retraction::{
     ID, NO, OWNER, assert_clean, commit, configured, in_memory, is_in_a_file, missing, node, open,
 };
 use crate::{
-    Retention, Store, StoreOptions, log,
+    ItemLocation, Retention, Store, StoreOptions, log,
     offload::{stub::Stub, testing::MemoryBucket},
     schema::{key, table::remove_range},
     testing::SimDisk,
@@ -191,7 +191,7 @@ fn a_revocation_makes_the_older_value_current() {
     let store = in_memory(Writing::Granted, Retention::All);
     let mut owner = Chain::new(OWNER);
     let mut control =
-        |record: Control| owner.next_of(osier_core::Kind::CONTROL, vec![record.to_bytes().into()]);
+        |record: Control| owner.next_of(Kind::CONTROL, vec![record.to_bytes().into()]);
     let (node, rank, role) = (node(1), 1, Role::Peer);
     commit(&store, &[control(Control::Grant { node, rank, role })]);
     let mut chain = Chain::new(1);
@@ -223,6 +223,44 @@ fn a_value_without_its_label_or_content_is_withheld_until_a_copy_fills_it_in() {
 
 /// `VAL-4`.
 #[test]
+fn offloading_does_not_change_whether_a_message_has_content() {
+    for writing in [Writing::Open, Writing::Granted] {
+        let store = in_memory(writing, Retention::Newest { entries: 1 });
+        let bucket = MemoryBucket::of(&store);
+        let mut chain = Chain::new(OWNER);
+        let dropped: [&[u16]; 6] = [&[], &[0], &[1], &[2], &[0, 1], &[0, 1, 2]];
+        let items = || vec!["a".into(), "b".into(), "c".into()];
+        let entries = [(); 7].map(|()| chain.next_of(Kind::APPLICATION, items()));
+        commit(&store, &entries);
+        bucket.fill(&entries);
+        let mut locations = Vec::new();
+        for (numbers, lsn) in dropped.into_iter().zip((1..).map(Lsn::new)) {
+            let location = |&item| ItemLocation {
+                topic: NO,
+                lsn,
+                item,
+            };
+            locations.extend(numbers.iter().map(location));
+        }
+        let deleted = locations
+            .into_iter()
+            .map(|item| (item, DropReason::Deleted));
+        store
+            .drop_items("drop items of", |_, _| Ok(deleted.collect()))
+            .unwrap();
+        let readable = || {
+            let outlines = store.snapshot(topic()).unwrap().outlines(Lsn::START, 6);
+            Vec::from_iter(outlines.unwrap().iter().map(|entry| entry.is_readable))
+        };
+        assert_eq!(readable(), [true, true, true, true, true, false]);
+        while store.offload_step(topic()).unwrap() {}
+        let row = store.snapshot(topic()).unwrap().row(&entries[5].hash());
+        assert_matches!(row, Ok(Some(LogRow::Offloaded(_))));
+        assert_eq!(readable(), [true, true, true, true, true, false]);
+    }
+}
+
+#[test]
 fn values_stay_on_disk_while_messages_are_offloaded() {
     let store = in_memory(Writing::Open, Retention::Newest { entries: 2 });
     let bucket = MemoryBucket::of(&store);
@@ -236,7 +274,7 @@ fn values_stay_on_disk_while_messages_are_offloaded() {
     let view = store.snapshot(topic()).unwrap();
     assert!(view.entry(&entries[1].hash()).is_err());
     assert_eq!(texts(&store, profile()), ["kept"]);
-    let outlines = view.outlines(osier_view::Lsn::START, 100).unwrap();
+    let outlines = view.outlines(Lsn::START, 100).unwrap();
     assert_eq!(
         outlines.iter().filter(|entry| entry.is_readable).count(),
         10

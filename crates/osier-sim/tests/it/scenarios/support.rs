@@ -1,9 +1,10 @@
 //! Builds worlds and inspects their events.
 
-use osier_core::{Control, Coverage, NodeId, Role};
+use osier_core::{Control, Coverage, NodeId, Role, testing::Chain};
 use osier_session::Mode;
-use osier_sim::{Knobs, Lie, MS, NodeSpec, SEC, TraceMode, World};
+use osier_sim::{Flaw, Knobs, Lie, MS, NodeSpec, SEC, TraceMode, World};
 use osier_status::{SyncEvent, Synced, TopicPhase};
+use osier_sync::{Message, TimelineId};
 
 /// A world with these nodes, one topic owned by node 0, nothing started.
 pub(crate) fn world(specs: Vec<NodeSpec>) -> World {
@@ -193,4 +194,33 @@ pub(crate) fn write(world: &mut World, node: usize, messages: u64) {
     }
     world.run_for(5 * SEC);
     no_violation(world);
+}
+
+pub(crate) fn with_values(specs: Vec<NodeSpec>, flaw: Option<Flaw>) -> World {
+    tuned(specs, |knobs| {
+        knobs.values = 1;
+        knobs.canary = flaw.map_or(0, |flaw| flaw as u64);
+    })
+}
+
+/// An archive and two light nodes, in a topic with values.
+pub(crate) fn three_nodes() -> World {
+    let light = NodeSpec::light(100);
+    with_values(vec![NodeSpec::archive(), light.clone(), light], None)
+}
+
+/// An author who is no node, and has written an hour ago.
+pub(crate) fn author(world: &World, n: u64) -> Chain {
+    let mut chain = Chain::in_topic(10_000 + n, world.topic(0));
+    chain.at(world.wall(0).as_millis() - 3_600_000 + n);
+    chain
+}
+
+/// The last message of a window, which must be proven after `span`.
+pub(crate) fn newest(world: &mut World, timeline: TimelineId, span: u64) -> Message {
+    world.run_for(span);
+    no_violation(world);
+    let mut screen = world.screen(timeline);
+    assert_eq!(screen.unproven, None);
+    screen.messages.pop().expect("the window has a message")
 }

@@ -8,18 +8,11 @@ use osier_session::{Anchor, Mark, ReadMark};
 use osier_sim::{Action, MS, NodeSpec, SEC, World};
 use osier_sync::{Message, TimelineId, Unproven};
 
-use super::support::{no_violation, running, start_all, tuned, write};
+use super::support::{no_violation, running, start_all, three_nodes, write};
 
 const ARCHIVE: usize = 0;
 const LIGHT: usize = 1;
 const OTHER: usize = 2;
-
-fn three_nodes() -> World {
-    let light = NodeSpec::light(100);
-    tuned(vec![NodeSpec::archive(), light.clone(), light], |knobs| {
-        knobs.values = 1;
-    })
-}
 
 /// An author who is no node, and has written a day ago.
 fn author(world: &World, n: u64) -> Chain {
@@ -298,4 +291,32 @@ fn archives_with_different_replies_prove_no_count() {
     world.reconnect(&[ARCHIVE], &[OTHER]);
     assert!(world.run_while(120 * SEC, |world| world.screen(channel).unproven.is_some()));
     assert_eq!(proven(&mut world, channel, SEC)[0].replies, Some(2));
+}
+
+/// `THR-3`: archives with one log must agree, whichever of them offloads.
+#[test]
+fn a_reply_whose_text_is_erased_counts_the_same_once_it_is_offloaded() {
+    for is_erased_first in [true, false] {
+        let mut world = running(&[NodeSpec::light(100)], |knobs| {
+            knobs.values = 1;
+            knobs.buckets = 1;
+            knobs.offloads = 2;
+        });
+        let question = author(&world, 0).next(b"question");
+        world.deliver(ARCHIVE, [question.clone()]);
+        world.deliver(ARCHIVE, author(&world, 1).reply(&question, "answer"));
+        world.run_for(SEC);
+        if is_erased_first {
+            world.drop_text(ARCHIVE, 1).expect("it has the text");
+        }
+        write(&mut world, ARCHIVE, 300);
+        world.run_for(30 * SEC);
+        world.upload(ARCHIVE);
+        if !is_erased_first {
+            world.drop_text(ARCHIVE, 1).expect("it has the text");
+        }
+        let anchor = Some(Anchor::At(Mark::of(&question)));
+        let channel = world.open_timeline(LIGHT, 0, anchor, 1);
+        assert_eq!(proven(&mut world, channel, SEC)[0].replies, Some(1));
+    }
 }

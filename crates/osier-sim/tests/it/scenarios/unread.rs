@@ -5,9 +5,8 @@ use osier_session::{ReadMark, limit::UNREAD_EXAMINED_MAX};
 use osier_sim::{MS, NodeSpec, SEC, World};
 use osier_sync::Composition;
 
-use super::{
-    support::{no_violation, running, start_all, world, write},
-    value::{author, newest, three_nodes, with_values},
+use super::support::{
+    author, newest, no_violation, running, start_all, three_nodes, with_values, world, write,
 };
 
 const SERVER: usize = 0;

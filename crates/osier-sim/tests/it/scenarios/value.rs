@@ -1,34 +1,17 @@
 //! Values on a light node (`specs/21-values.md`), where random runs are too small or too mild to test them.
 
-use osier_core::{Control, Entry, Role, Verified, testing::Chain};
+use osier_core::{Control, Entry, Role, Verified};
 use osier_session::Mark;
 use osier_sim::{Flaw, MS, NodeSpec, SEC, World};
-use osier_sync::{Message, Rule, TimelineId, Values};
+use osier_sync::{Message, Rule, Values};
 
-use super::support::{no_violation, start_all, tuned, write};
+use super::support::{
+    author, newest, no_violation, start_all, three_nodes, tuned, with_values, write,
+};
 
 const ARCHIVE: usize = 0;
 const LIGHT: usize = 1;
 const OTHER: usize = 2;
-
-pub(super) fn with_values(specs: Vec<NodeSpec>, flaw: Option<Flaw>) -> World {
-    tuned(specs, |knobs| {
-        knobs.values = 1;
-        knobs.canary = flaw.map_or(0, |flaw| flaw as u64);
-    })
-}
-
-pub(super) fn three_nodes() -> World {
-    let light = NodeSpec::light(100);
-    with_values(vec![NodeSpec::archive(), light.clone(), light], None)
-}
-
-/// An author who is no node, and has written an hour ago.
-pub(super) fn author(world: &World, n: u64) -> Chain {
-    let mut chain = Chain::in_topic(10_000 + n, world.topic(0));
-    chain.at(world.wall(ARCHIVE).as_millis() - 3_600_000 + n);
-    chain
-}
 
 fn reactions(world: &World, message: &Entry, count: u64) -> Vec<Verified<Entry>> {
     let react = |n| author(world, 100_000 + n).set_on(message, "reaction", Some("yes"));
@@ -41,15 +24,6 @@ fn texts(values: &Values) -> Vec<&str> {
         .iter()
         .filter_map(|value| value.text())
         .collect()
-}
-
-/// The last message of a window, which must be proven after `span`.
-pub(super) fn newest(world: &mut World, timeline: TimelineId, span: u64) -> Message {
-    world.run_for(span);
-    no_violation(world);
-    let mut screen = world.screen(timeline);
-    assert_eq!(screen.unproven, None);
-    screen.messages.pop().expect("the window has a message")
 }
 
 fn edit(message: &Message) -> Option<&str> {
