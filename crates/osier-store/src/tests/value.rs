@@ -221,7 +221,7 @@ fn a_value_without_its_label_or_content_is_withheld_until_a_copy_fills_it_in() {
     assert_clean(&store);
 }
 
-/// `VAL-4`.
+/// `VAL-12`, `TIE-201`.
 #[test]
 fn offloading_does_not_change_whether_a_message_has_content() {
     for writing in [Writing::Open, Writing::Granted] {
@@ -260,6 +260,7 @@ fn offloading_does_not_change_whether_a_message_has_content() {
     }
 }
 
+/// `VAL-4`.
 #[test]
 fn values_stay_on_disk_while_messages_are_offloaded() {
     let store = in_memory(Writing::Open, Retention::Newest { entries: 2 });
