@@ -12,7 +12,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use osier_core::{DropReason, Entry, OrderKey, WireEntry};
+use osier_core::{DropReason, Entry, Kind, OrderKey, WireEntry};
 use osier_view::Offloaded;
 
 use crate::{
@@ -44,7 +44,9 @@ impl Stub {
             gone: gone.collect(),
         };
         // Only the header says that there are items after the dropped ones.
-        let hides_items = !stub.gone.is_empty() && stub.items_min() < entry.items().len();
+        // The events of a Nostr entry can still be dropped one by one.
+        let is_dropped_in_part = !stub.gone.is_empty() || entry.header().kind() == Kind::NOSTR;
+        let hides_items = is_dropped_in_part && stub.items_min() < entry.items().len();
         if keeps_header || hides_items {
             stub.header = entry.header_bytes().clone();
         }

@@ -224,15 +224,21 @@ fn a_value_without_its_label_or_content_is_withheld_until_a_copy_fills_it_in() {
 /// `VAL-12`, `TIE-201`.
 #[test]
 fn offloading_does_not_change_whether_a_message_has_content() {
-    for writing in [Writing::Open, Writing::Granted] {
+    let cases = [
+        (Writing::Open, Kind::APPLICATION, false),
+        (Writing::Granted, Kind::APPLICATION, false),
+        (Writing::Open, Kind::NOSTR, true),
+    ];
+    for (writing, kind, is_offloaded_first) in cases {
         let store = in_memory(writing, Retention::Newest { entries: 1 });
         let bucket = MemoryBucket::of(&store);
         let mut chain = Chain::new(OWNER);
         let dropped: [&[u16]; 6] = [&[], &[0], &[1], &[2], &[0, 1], &[0, 1, 2]];
         let items = || vec!["a".into(), "b".into(), "c".into()];
-        let entries = [(); 7].map(|()| chain.next_of(Kind::APPLICATION, items()));
+        let entries = [(); 7].map(|()| chain.next_of(kind, items()));
         commit(&store, &entries);
         bucket.fill(&entries);
+        while is_offloaded_first && store.offload_step(topic()).unwrap() {}
         let mut locations = Vec::new();
         for (numbers, lsn) in dropped.into_iter().zip((1..).map(Lsn::new)) {
             let location = |&item| ItemLocation {
