@@ -14,13 +14,13 @@ use super::{Change, Ledger};
 pub(super) struct Hints {
     open: BTreeMap<NodeId, Hint>,
     /// Each archive's last handshake that its checkpoints have yet to reach. Holding its entries closes the hint, and
-    /// pruning them opens it again.
+    /// pruning them opens it again. They are stored apart, because most formats of the ledger have none.
     #[serde(skip)]
-    shown: BTreeMap<NodeId, Hint>,
+    pub(super) shown: BTreeMap<NodeId, Hint>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-struct Hint {
+pub(super) struct Hint {
     entries: u64,
     state: Option<StateHash>,
 }
@@ -49,12 +49,14 @@ impl Ledger {
 
     /// Remembers the summary of an archive's handshake, for [`Self::reopen_hint`].
     pub fn note_handshake(&mut self, node: NodeId, entries: u64, state: StateHash) {
-        if entries > self.signed_entries(node) {
-            let state = Some(state);
-            self.hints.shown.insert(node, Hint { entries, state });
+        let state = Some(state);
+        let hint = Hint { entries, state };
+        let has_changed = if entries > self.signed_entries(node) {
+            self.hints.shown.insert(node, hint) != Some(hint)
         } else {
-            self.hints.shown.remove(&node);
-        }
+            self.hints.shown.remove(&node).is_some()
+        };
+        self.note_if(has_changed, Change::Progress);
     }
 
     /// Records that this node does not hold what an archive has shown in its last handshake, because it has pruned.
@@ -77,6 +79,7 @@ impl Ledger {
         let shown = &mut self.hints.shown;
         if shown.get(&node).is_some_and(|hint| hint.entries <= entries) {
             shown.remove(&node);
+            self.note(Change::Progress);
         }
     }
 
@@ -103,7 +106,8 @@ impl Hints {
     }
 
     pub(super) fn retain(&mut self, counts: impl Fn(NodeId) -> bool) -> bool {
-        self.shown.retain(|node, _| counts(*node));
-        self.open.extract_if(.., |node, _| !counts(*node)).count() > 0
+        let shown = self.shown.extract_if(.., |node, _| !counts(*node));
+        let open = self.open.extract_if(.., |node, _| !counts(*node));
+        shown.chain(open).count() > 0
     }
 }

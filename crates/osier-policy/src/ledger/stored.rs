@@ -30,6 +30,9 @@ use crate::{archived::Archived, limit::SEQUENCES_PER_RUN};
 /// The first byte of the value.
 const FORMAT: u8 = 3;
 
+/// The same value, followed by the handshakes that are ahead of their checkpoints.
+const FORMAT_WITH_HANDSHAKES: u8 = 4;
+
 /// A ledger that was read, and is not open yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredLedger {
@@ -101,6 +104,13 @@ impl StoredLedger {
                 value: decode_canonical("ledger", rest, rest.len()).ok()?,
                 migrated: None,
             },
+            (&FORMAT_WITH_HANDSHAKES, rest) => {
+                let (mut value, shown): (Value, _) =
+                    decode_canonical("ledger", rest, rest.len()).ok()?;
+                value.hints.shown = shown;
+                let migrated = None;
+                Self { value, migrated }
+            }
             (format, rest) => compat::decode(*format, rest)?,
         };
         // The earlier run went on signing after it had stored this number.
@@ -180,7 +190,14 @@ impl Ledger {
             run: self.run(),
             changes: self.vector.unstored().clone(),
         };
-        let value = Note::Ledger(encode_canonical(&(FORMAT, self.to_value())));
+        let value = self.to_value();
+        let shown = &self.hints.shown;
+        // A release that cannot read its ledger has to recover the topic, so the older format is used where it suffices.
+        let value = Note::Ledger(if shown.is_empty() {
+            encode_canonical(&(FORMAT, value))
+        } else {
+            encode_canonical(&(FORMAT_WITH_HANDSHAKES, value, shown))
+        });
         ([value, Note::Runs(write.changes.clone())], write)
     }
 

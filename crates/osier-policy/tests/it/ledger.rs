@@ -53,7 +53,7 @@ fn the_corpus_of_ledger_holds() {
         }
     }
     replay::replay("ledger", fuzz::ledger);
-    for bytes in [with_archive().bytes(), format_3().bytes()] {
+    for bytes in [with_archive().bytes(), format_4().bytes()] {
         for at in 0..bytes.len() {
             let mut bent = bytes.clone();
             bent[at] ^= 1;
@@ -79,12 +79,15 @@ fn judge(vector: &mut Value) {
         .skip(1)
         .map(|cover| json!([hex(cover.store.as_bytes()), cover.version.position]))
         .collect();
+    let mut pruned = ledger.clone();
+    pruned.forget_coverage();
     vector["yay"] = json!({
         "earlier runs, as covers": runs,
         "own store": hex(ledger.store().as_bytes()),
         "own sequence": ledger.sequence(),
         "account": format!("{:?}", ledger.account(archive(), false)),
         "announced": ledger.announced(archive()),
+        "announced, after pruning": pruned.announced(archive()),
         "since": ledger.since(archive()).map(Timestamp::as_millis),
         "complete until": ledger.complete_until().map(Timestamp::as_millis),
         "passed on": ledger.to_pass_on(NodeId::NOBODY).len(),
@@ -229,6 +232,16 @@ fn format_3() -> Fields {
         .field("range: first, last", [1, 5])
 }
 
+fn format_4() -> Fields {
+    format_3()
+        .with("format", [4])
+        .field("one handshake", [1])
+        .field("its node", archive().as_bytes())
+        .field("entries", [9])
+        .field("a state hash", [1])
+        .field("state hash", [0x58; 32])
+}
+
 fn ledgers() -> Vec<(&'static str, Fields)> {
     let open = with_archive().with("left: run, time", [0]);
     let ahead = open.clone().with("covered: version, time", [0]);
@@ -251,12 +264,13 @@ fn ledgers() -> Vec<(&'static str, Fields)> {
             "runs that do not ascend",
             with_lineage().with("run, its start", [7, 40]),
         ),
-        ("a later format", empty().with("format", [4])),
+        ("a later format", empty().with("format", [5])),
         ("format 3", format_3()),
         (
             "format 3, with an index beyond its checkpoints",
             format_3().with("store: newest checkpoint", [1]),
         ),
+        ("format 4", format_4()),
         (
             "a long number",
             empty().with("own sequence", [0xac, 0x82, 0]),

@@ -104,10 +104,12 @@ fn pruning_reopens_the_hint_of_a_handshake_until_a_checkpoint_has_as_much() {
     ledger.leave(id(A));
     assert_eq!(ledger.account(id(A), false), Account::Settled);
 
-    let mut pruned = ledger.clone();
-    pruned.forget_coverage();
-    assert_eq!(reloaded(&pruned).account(id(A), false), Account::Ahead);
-    assert_eq!(pruned.lack(id(A)), Lack::Entries(7));
+    for mut pruned in [ledger.clone(), reloaded(&ledger)] {
+        assert_eq!(pruned.account(id(A), false), Account::Settled);
+        pruned.forget_coverage();
+        assert_eq!(reloaded(&pruned).account(id(A), false), Account::Ahead);
+        assert_eq!(pruned.lack(id(A)), Lack::Entries(7));
+    }
 
     // A revocation lowers the count afterwards.
     ledger.learn(&signed(A, 7, 200));

@@ -50,7 +50,8 @@ fn a_cut_or_extended_ledger_is_refused() {
 #[test]
 fn each_change_says_how_soon_it_must_be_stored() {
     type Step = (fn(&mut Ledger), Change);
-    let steps: [Step; 17] = [
+    let shows_seven = |ledger: &mut Ledger| ledger.note_handshake(id(A), 7, state(7));
+    let steps: [Step; 20] = [
         (|ledger| ledger.meet(&signed(A, 5, 100)), Change::Standing),
         (|ledger| ledger.cover(&signed(A, 5, 100)), Change::Progress),
         (|ledger| ledger.learn(&signed(A, 5, 200)), Change::None),
@@ -67,6 +68,9 @@ fn each_change_says_how_soon_it_must_be_stored() {
             |ledger| ledger.set_text_asked(id(A), TextSource::Node, 1),
             Change::Progress,
         ),
+        (shows_seven, Change::Progress),
+        (shows_seven, Change::None),
+        (|ledger| ledger.learn(&signed(A, 7, 600)), Change::Progress),
         (|ledger| ledger.retain(|_| true), Change::None),
         (
             |ledger| ledger.retain(|node| node == id(A)),
