@@ -410,6 +410,7 @@ impl Topic {
         if self.offers.has_set_aside() || reviews::may_have_branches(base) {
             self.reviews.plan(cx.now);
         }
+        let stored_id = completion.history.ledger().store();
         completion.account_for_stored_loss(base, cx);
         // The trust list is stored apart from the ledger, and may be ahead of it.
         completion.update_ledger_trust(base, &[], cx);
@@ -422,8 +423,10 @@ impl Topic {
             cx.budget.add(cx.topic, light.demand());
             base.own.limit_dependencies(LIGHT_DEPS_MAX);
             completion.review_store_state(base);
-        } else {
+        } else if completion.history.ledger().store() == stored_id {
             base.join_swarm(cx);
+        } else {
+            base.await_stored_id();
         }
         let state = status::state(base, completion, cx.now);
         base.emit(SyncEvent::State(Box::new(state)), cx);
@@ -480,6 +483,9 @@ impl Topic {
         let Some(pending) = self.base.commits.finish(batch) else {
             return;
         };
+        if pending.ledger.is_some() {
+            self.base.on_ledger_written(cx);
+        }
         match result {
             Ok(reports) => {
                 let report = reports

@@ -61,10 +61,19 @@ pub(crate) struct Base {
     uploads: bool,
     /// When the node last woke up. Sessions that began earlier do not show who is in reach.
     awake_since: Instant,
-    /// During shutdown no session starts, and no peer is blamed for one that ends.
-    is_stopping: bool,
+    stage: Stage,
     /// The requests of the present event that the authority has denied.
     denied: VecDeque<SessionKey>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    /// The topic has started with a new store id, which a crash would forget. The others would then wait for ever for a
+    /// store that nobody saw go, so none hears of it yet (`STO-212`).
+    StoringId,
+    Running,
+    /// No session starts, and no peer is blamed for one that ends.
+    Stopping,
 }
 
 /// Whether an input of the verdict has changed since the last one.
@@ -148,7 +157,7 @@ impl Base {
             named_buckets: NamedBuckets::None,
             uploads: setup.own_bucket.is_some(),
             awake_since: Instant::START,
-            is_stopping: false,
+            stage: Stage::Running,
             denied: VecDeque::new(),
         }
     }
@@ -158,7 +167,12 @@ impl Base {
     }
 
     pub(super) const fn is_stopping(&self) -> bool {
-        self.is_stopping
+        matches!(self.stage, Stage::Stopping)
+    }
+
+    /// Whether sessions may start.
+    pub(super) const fn is_running(&self) -> bool {
+        matches!(self.stage, Stage::Running)
     }
 
     pub(super) const fn keep(&self) -> Option<Keep> {
@@ -231,7 +245,20 @@ impl Base {
     }
 
     pub(super) const fn begin_stop(&mut self) {
-        self.is_stopping = true;
+        self.stage = Stage::Stopping;
+    }
+
+    pub(super) const fn await_stored_id(&mut self) {
+        self.stage = Stage::StoringId;
+    }
+
+    /// Called when a write of the ledger has ended. If the disk has refused it, the topic runs too, to serve what it has.
+    pub(super) fn on_ledger_written(&mut self, cx: &mut Context<'_>) {
+        if self.stage == Stage::StoringId {
+            self.stage = Stage::Running;
+            self.facts_changed.set();
+            self.join_swarm(cx);
+        }
     }
 
     pub(super) fn wake(&mut self, now: Instant) {

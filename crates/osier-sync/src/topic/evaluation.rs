@@ -30,9 +30,9 @@ fn time_out_writers(base: &mut Base, completion: &Completion, cx: &mut Context<'
     }
 }
 
-/// The last verdict stands while the topic stops, or its cache turns into a replica.
+/// The last verdict stands while the topic stores its new id, stops, or turns its cache into a replica.
 pub(super) fn may_run(base: &Base, completion: &Completion, cx: &Context<'_>) -> bool {
-    !base.is_stopping() && !light::is_becoming_replica(base, completion, cx)
+    base.is_running() && !light::is_becoming_replica(base, completion, cx)
 }
 
 /// Computes the verdict, reports any change, and opens the sessions that are still needed.

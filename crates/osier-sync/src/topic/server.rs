@@ -79,7 +79,7 @@ impl Inbound {
         cx: &Context<'_>,
     ) -> Option<(RefuseReason, u64)> {
         let overloaded = Some((RefuseReason::Overloaded, limit::OVERLOADED_RETRY_MS));
-        if base.is_stopping() {
+        if !base.is_running() {
             return Some((RefuseReason::Restarting, limit::OVERLOADED_RETRY_MS));
         }
         if !base.mode.serves() {

@@ -145,7 +145,7 @@ fn open_step(
     replay: Option<ReplayStep>,
     cx: &mut Context<'_>,
 ) {
-    if base.is_stopping() {
+    if !base.is_running() {
         return;
     }
     let request = match follow::refresh_order(base, &completion.history, provider, cx) {

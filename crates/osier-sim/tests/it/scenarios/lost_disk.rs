@@ -2,7 +2,7 @@
 
 use osier_core::{Control, Role};
 use osier_policy::Rule;
-use osier_sim::{Action, NodeSpec, SEC, World};
+use osier_sim::{Action, MS, NodeSpec, SEC, World};
 use osier_status::{NextStep, SyncEvent};
 
 use super::support::{
@@ -84,6 +84,35 @@ fn an_archive_whose_clock_jumps_is_no_witness_of_a_lost_disk() {
         assert_eq!(is_complete(&world, OWNER), is_witness);
         let expected = (!is_witness).then_some(NextStep::DeclareComplete);
         assert_eq!(next_step(&world, OWNER), expected);
+    }
+}
+
+/// The crash forgets the new store id, and the owner cannot have seen that store go (`STO-212`).
+#[test]
+fn a_crash_right_after_a_restore_needs_no_declaration() {
+    for after_ms in [10, 20, 40, 80, 160] {
+        let specs = vec![NodeSpec::archive(), NodeSpec::archive(), NodeSpec::peer()];
+        let mut world = tuned(specs, |knobs| knobs.disk_ms = 120);
+        start_all(&mut world);
+        grant(&mut world, ARCHIVE);
+        world.run_for(20 * SEC);
+        world.act(&Action::BackUp { node: ARCHIVE });
+        world.stop(ARCHIVE);
+        world.run_for(20 * SEC);
+        world.restore(ARCHIVE);
+
+        world.partition(&[OWNER], &[ARCHIVE]);
+        world.start(ARCHIVE);
+        world.run_for(after_ms * MS);
+        world.crash(ARCHIVE);
+        world.run_for(20 * SEC);
+        world.heal(OWNER, ARCHIVE);
+        world.heal(ARCHIVE, OWNER);
+        world.start(ARCHIVE);
+        world.run_for(120 * SEC);
+        for node in [OWNER, ARCHIVE, THIRD] {
+            assert!(is_complete(&world, node), "n{node} after {after_ms} ms");
+        }
     }
 }
 

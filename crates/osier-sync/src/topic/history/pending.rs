@@ -368,7 +368,7 @@ impl History {
         let last = base.last_allowed_own();
         let old = self.pending.wait.take();
         let last = last.filter(|last| self.is_worth_asking(*last))?;
-        if base.is_stopping() || !base.mode.compares() || self.archives_own_entries(base) {
+        if !base.is_running() || !base.mode.compares() || self.archives_own_entries(base) {
             return None;
         }
         let old = old.filter(|wait| self.is_worth_asking(wait.upto.min(last)));

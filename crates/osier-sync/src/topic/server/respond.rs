@@ -156,7 +156,7 @@ fn refusal(
     if !base.mode.serves() || side == Side::Refresher && !keeps_all {
         return Some((RefuseReason::NotProvider, limit::LIGHT_RETRY_MS));
     }
-    if base.is_stopping() {
+    if !base.is_running() {
         return Some((RefuseReason::Restarting, limit::EXCERPT_RETRY_MS));
     }
     let has_place = cx.routes.has_place(side, asker(base, client), cx.now);
