@@ -47,9 +47,11 @@ impl Ledger {
     pub fn doubt(&self, archive: NodeId) -> Option<Doubt> {
         self.revision_of(archive)?;
         let latest = self.stores.latest(archive)?;
-        // An answer is of no use once the archive's checkpoint has no room for the run that gave it.
+        // An answer counts only for a node that holds its point. Draining the archive does not lead there if its checkpoint has no
+        // room for the run that gave the answer, or has given that run up.
         let is_usable = |answer: Point| {
-            answer.run.node == archive && latest.listed().any(|row| row.settles(answer))
+            let holds = |row: RunRow| row.run == answer.run && answer.position <= row.held;
+            answer.run.node == archive && latest.listed().any(holds)
         };
         let mut unlisted = Vec::new();
         let mut lagging = Vec::new();

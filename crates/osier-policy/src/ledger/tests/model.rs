@@ -56,6 +56,11 @@ impl Node {
         StoreId::from_bytes(u128::from(self.tick()).to_le_bytes())
     }
 
+    pub(super) fn renew(&mut self) {
+        let store = self.new_store();
+        self.ledger.renew(store);
+    }
+
     pub(super) fn start(&mut self) {
         let run = RunStart {
             run: self.tick(),
@@ -137,8 +142,7 @@ impl Node {
             if self.ledger.holds(heard) {
                 return;
             }
-            let store = self.new_store();
-            self.ledger.renew(store);
+            self.renew();
         }
         self.ledger.learn(heard);
     }

@@ -178,6 +178,27 @@ fn a_question_is_repeated_when_the_run_that_answered_is_no_longer_listed() {
 }
 
 #[test]
+fn a_question_is_repeated_when_the_run_that_answered_is_given_up() {
+    let mut owner = Node::new(A);
+    let mut member = Node::new(ME);
+    owner.write();
+    member.hear(&owner.sign());
+    // The last checkpoint of a store stays owed, so that no later one stands in for it.
+    owner.renew();
+    owner.write_in_runs(9);
+    let lost = member.ask(&mut owner, false);
+    assert_eq!(member.ledger.doubt(id(A)), None);
+
+    owner.roll_back();
+    owner.renew();
+    owner.hear(&lost);
+    owner.ledger.declare_lost(at(1_000));
+    owner.write();
+    member.hear(&owner.sign());
+    std::assert_matches!(member.ledger.doubt(id(A)), Some(Doubt::Unlisted(_)));
+}
+
+#[test]
 fn a_later_checkpoint_of_a_run_includes_the_one_that_it_presented_first() {
     let first = signed(A, 3, 10);
     let later = signed_with(A, 5, 20, |checkpoint| checkpoint.run_start = 3);
