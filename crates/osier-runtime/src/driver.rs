@@ -12,8 +12,8 @@ use osier_core::TopicId;
 use osier_session::{FailureReason, Notice, ProviderEnd};
 use osier_status::{CommandError, CompletionDetail, TopicState};
 use osier_sync::{
-    AdmitSession, AskId, CommandId, Engine, Input, Inspection, Now, OpenSession, Output,
-    ReadBucket, Reply, SessionEvent, SessionKey, has_slept, limit::AWAKE_CHECK_EVERY,
+    AdmitSession, AskId, BucketStatement, CommandId, Engine, Input, Inspection, Now, OpenSession,
+    Output, ReadBucket, Reply, SessionEvent, SessionKey, has_slept, limit::AWAKE_CHECK_EVERY,
 };
 use osier_task::{block_in_place, cooperate, sleep_until, spawn_blocking};
 use tokio::sync::{Notify, mpsc, oneshot, watch};
@@ -70,8 +70,17 @@ pub(crate) struct Driver {
     pub(crate) replies: BTreeMap<CommandId, Responder<Reply>>,
     /// Whether the unanswered commands may amount to more than one small entry.
     pub(crate) bulk_publish: bool,
-    /// Pending `Close` commands, each with the number of commits that must finish first.
-    pub(crate) closing: VecDeque<(u64, Responder<()>)>,
+    /// Each with the number of commits that must finish first.
+    pub(crate) deferred: VecDeque<(u64, DeferredReply)>,
+}
+
+/// An answer on which the caller acts as if the store were current.
+#[derive(Debug)]
+pub(crate) enum DeferredReply {
+    /// The caller may reopen or remove the topic.
+    Closed(Responder<()>),
+    /// The caller uploads it. It can name a store id that a crash would still forget (`STO-212`).
+    Checkpoint(Box<BucketStatement>, Responder<BucketStatement>),
 }
 
 impl Driver {
@@ -121,7 +130,7 @@ impl Driver {
         }
         // The engine may now sign entries that were waiting for the disk.
         self.signing_input(input);
-        self.acknowledge_closes();
+        self.send_deferred();
     }
 
     pub(crate) fn on_network(&mut self, event: DriverEvent) {
@@ -158,16 +167,18 @@ impl Driver {
                 self.timelines.remove(topic);
                 self.swarms.forget_audience(topic);
                 // Closing makes the engine save its notes, so the commits are counted afterwards.
-                self.closing.push_back((self.disk.pushed(), reply));
-                self.acknowledge_closes();
+                self.reply_after_commits(DeferredReply::Closed(reply));
             }
             Command::State(topic, reply) => {
                 let _ = reply.send(self.state(topic));
             }
             Command::Checkpoint(topic, reply) => {
                 let now = self.now();
-                let stated = self.engine.checkpoint(topic, now);
-                let _ = reply.send(stated.ok_or(CommandError::UnknownTopic(topic).into()));
+                if let Some(stated) = self.engine.checkpoint(topic, now) {
+                    self.reply_after_commits(DeferredReply::Checkpoint(Box::new(stated), reply));
+                } else {
+                    let _ = reply.send(Err(CommandError::UnknownTopic(topic).into()));
+                }
             }
             Command::Topics(reply) => {
                 let _ = reply.send(Ok(self.engine.topics().collect()));
@@ -240,15 +251,26 @@ impl Driver {
         now
     }
 
-    /// Acknowledges closes whose commits are durable. The caller may then reopen or remove the
-    /// topic, and relies on the store being current.
-    fn acknowledge_closes(&mut self) {
+    /// Sends a reply once all commits that were made until now have finished.
+    fn reply_after_commits(&mut self, reply: DeferredReply) {
+        self.deferred.push_back((self.disk.pushed(), reply));
+        self.send_deferred();
+    }
+
+    fn send_deferred(&mut self) {
         let disk = &self.disk;
-        while let Some((_, reply)) = self
-            .closing
+        while let Some((_, deferred)) = self
+            .deferred
             .pop_front_if(|(commits, _)| disk.has_finished(*commits))
         {
-            let _ = reply.send(Ok(()));
+            match deferred {
+                DeferredReply::Closed(reply) => {
+                    let _ = reply.send(Ok(()));
+                }
+                DeferredReply::Checkpoint(stated, reply) => {
+                    let _ = reply.send(Ok(*stated));
+                }
+            }
         }
     }
 

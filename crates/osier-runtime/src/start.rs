@@ -117,7 +117,7 @@ pub(crate) async fn start(
         asks: BTreeMap::new(),
         replies: BTreeMap::new(),
         bulk_publish: false,
-        closing: std::collections::VecDeque::new(),
+        deferred: std::collections::VecDeque::new(),
     };
     let task = shutdown::run_to_end(driver, queues, acceptor, Arc::clone(&stop_reason));
     osier_task::spawn(task);

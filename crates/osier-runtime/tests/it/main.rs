@@ -4,6 +4,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot set up fails")]
 
+mod bucket;
 mod failure;
 mod gossip;
 mod hostile;
