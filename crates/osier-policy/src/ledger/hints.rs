@@ -16,7 +16,7 @@ pub(super) struct Hints {
     /// Each archive's last handshake that its checkpoints have yet to reach. Holding its entries closes the hint, and
     /// pruning them opens it again. They are stored apart, because most formats of the ledger have none.
     #[serde(skip)]
-    pub(super) shown: BTreeMap<NodeId, Hint>,
+    shown: BTreeMap<NodeId, Hint>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -89,6 +89,15 @@ impl Ledger {
 }
 
 impl Hints {
+    /// The part that their serialized form leaves out.
+    pub(super) const fn shown(&self) -> &BTreeMap<NodeId, Hint> {
+        &self.shown
+    }
+
+    pub(super) fn restore_shown(&mut self, shown: BTreeMap<NodeId, Hint>) {
+        self.shown = shown;
+    }
+
     pub(super) fn entries(&self, node: NodeId) -> Option<u64> {
         Some(self.open.get(&node)?.entries)
     }

@@ -107,7 +107,7 @@ impl StoredLedger {
             (&FORMAT_WITH_HANDSHAKES, rest) => {
                 let (mut value, shown): (Value, _) =
                     decode_canonical("ledger", rest, rest.len()).ok()?;
-                value.hints.shown = shown;
+                value.hints.restore_shown(shown);
                 let migrated = None;
                 Self { value, migrated }
             }
@@ -191,7 +191,7 @@ impl Ledger {
             changes: self.vector.unstored().clone(),
         };
         let value = self.to_value();
-        let shown = &self.hints.shown;
+        let shown = self.hints.shown();
         // A release that cannot read its ledger has to recover the topic, so the older format is used where it suffices.
         let value = Note::Ledger(if shown.is_empty() {
             encode_canonical(&(FORMAT, value))

@@ -45,8 +45,8 @@ impl Stub {
         };
         // Only the header says that there are items after the dropped ones.
         // The events of a Nostr entry can still be dropped one by one.
-        let is_dropped_in_part = !stub.gone.is_empty() || entry.header().kind() == Kind::NOSTR;
-        let hides_items = is_dropped_in_part && stub.items_min() < entry.items().len();
+        let may_have_dropped_items = !stub.gone.is_empty() || entry.header().kind() == Kind::NOSTR;
+        let hides_items = may_have_dropped_items && stub.items_min() < entry.items().len();
         if keeps_header || hides_items {
             stub.header = entry.header_bytes().clone();
         }

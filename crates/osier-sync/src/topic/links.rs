@@ -133,9 +133,9 @@ pub(super) fn update_link(
 ) {
     base.facts_changed.set();
     // During shutdown we close the links ourselves; the peer has not left.
-    let is_running = !base.is_stopping();
+    let is_stopping = base.is_stopping();
     let peer = base.peer_mut(node, cx.now);
-    if !peer.change_link(change, cx.now) || !is_running {
+    if !peer.change_link(change, cx.now) || is_stopping {
         return;
     }
     peer.on_came_or_went(cx.now, cx.wall);
