@@ -233,28 +233,35 @@ impl Log {
         })
     }
 
-    /// Those of `devices` that have had no write access since another node was the sequencer. It replays the chain.
-    pub fn cut_by_earlier_sequencer(
+    /// When the present sequencer has ended the writing of each of `devices`, at the earliest. It leaves out those that have had
+    /// no write access since another node was the sequencer. It replays the chain.
+    pub fn cut_times(
         &self,
         topic: TopicId,
-        mut devices: BTreeSet<NodeId>,
-    ) -> BTreeSet<NodeId> {
+        devices: &BTreeSet<NodeId>,
+    ) -> BTreeMap<NodeId, Timestamp> {
         let records = self.records();
         let sequencer = self.roster().sequencer();
-        let Some(last_inherited) = records
-            .iter()
-            .rposition(|record| record.signer() != sequencer)
-        else {
-            return BTreeSet::new();
-        };
+        // The time of the first own record that has cut each device, or `None` if another sequencer's did.
+        let mut cuts: BTreeMap<NodeId, Option<Timestamp>> = BTreeMap::new();
+        let mut time = Timestamp::default();
         let mut chain = Chain::found(records[0].clone()).expect("it was valid before");
-        for (at, record) in records.iter().enumerate().skip(1) {
+        for record in &records[1..] {
             chain.push(record).expect("it was valid before");
-            if at >= last_inherited {
-                devices.retain(|device| chain.roster.cut(topic, *device).is_some());
+            time = record.body().time().unwrap_or(time);
+            for &device in devices {
+                if chain.roster.cut(topic, device).is_none() {
+                    cuts.remove(&device);
+                } else if record.signer() == sequencer {
+                    cuts.entry(device).or_insert(Some(time));
+                } else {
+                    cuts.insert(device, None);
+                }
             }
         }
-        devices
+        let own = cuts.into_iter();
+        own.filter_map(|(device, time)| Some((device, time?)))
+            .collect()
     }
 
     /// Whether any term of the chain names this node.

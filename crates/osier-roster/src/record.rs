@@ -308,6 +308,16 @@ impl Record {
 }
 
 impl Body {
+    pub(crate) const fn time(&self) -> Option<Timestamp> {
+        match self {
+            Self::Term(_) => None,
+            Self::Change { time, .. }
+            | Self::Expiry { time }
+            | Self::Carried { time, .. }
+            | Self::Amendment { time, .. } => Some(*time),
+        }
+    }
+
     const fn term(&self) -> Option<&Term> {
         match self {
             Self::Term(term) => Some(term),

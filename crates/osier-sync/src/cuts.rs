@@ -5,7 +5,9 @@
 
 use std::{cell::LazyCell, collections::BTreeSet, sync::Arc};
 
-use osier_core::{Cut, CutSpan, EntryHash, NodeId, TopicId, WriteAccess, limit::CUT_SPANS_MAX};
+use osier_core::{
+    Cut, CutSpan, EntryHash, NodeId, Timestamp, TopicId, WriteAccess, limit::CUT_SPANS_MAX,
+};
 use osier_roster::{Beyond, Log, LostCut, Revision};
 use osier_session::{Source, View, ViewError};
 
@@ -27,8 +29,8 @@ pub(crate) enum CutQuestion {
 pub(crate) struct Review {
     pub(crate) topic: TopicId,
     pub(crate) log: Arc<Log>,
-    /// Entries that this node has announced and then lost. It has counted them, so they precede the removals that it has recorded.
-    pub(crate) announced: Vec<EntryHash>,
+    /// Entries that this node has announced and then lost, and when it has announced them.
+    pub(crate) announced: Vec<(EntryHash, Timestamp)>,
     /// Whether what this node lacks is given up.
     pub(crate) may_shorten: bool,
 }
@@ -113,10 +115,7 @@ impl Review {
                 .into_iter()
                 .flat_map(osier_roster::Topic::cut_devices),
         );
-        let inherited = LazyCell::new(|| {
-            self.log
-                .cut_by_earlier_sequencer(self.topic, devices.clone())
-        });
+        let cut_times = LazyCell::new(|| self.log.cut_times(self.topic, &devices));
         let mut revisions = Vec::new();
         for &device in &devices {
             let WriteAccess::UpTo(cut) = roster.write_access(self.topic, device) else {
@@ -132,7 +131,7 @@ impl Review {
                 (cut, beyond)
             } else if quarantined.contains(&device) || may_lack_part(view, &cut)? {
                 let held = Held::read(view, device)?;
-                let announced = self.announced_in(&held, || inherited.contains(&device));
+                let announced = self.announced_in(&held, || cut_times.get(&device).copied());
                 let (cut, found) = self.revise(&held, &cut, announced, named.is_some())?;
                 let beyond = keep_disputes(&held, named, found, &cut);
                 (cut, beyond)
@@ -150,17 +149,15 @@ impl Review {
         Ok(revisions)
     }
 
-    /// The announced entries of a device that precede its cut. There are none if the cut is inherited, because this node
-    /// may have counted them before it heard of another sequencer's removal.
-    fn announced_in(&self, held: &Held<'_>, is_inherited: impl FnOnce() -> bool) -> Vec<Tip> {
-        let places = held.places();
-        let announced: Vec<Tip> = places
-            .filter(|(_, hash)| self.announced.contains(hash))
-            .collect();
-        if !announced.is_empty() && is_inherited() {
-            return Vec::new();
-        }
-        announced
+    /// The entries of a device that this node has announced before it recorded the cut. It may have counted others without
+    /// knowing of the removal, which another sequencer had recorded, or which a rollback had taken from it for a while.
+    fn announced_in(&self, held: &Held<'_>, cut_time: impl Fn() -> Option<Timestamp>) -> Vec<Tip> {
+        let precedes_cut = |time: Timestamp| cut_time().is_some_and(|cut| time <= cut);
+        let places = held.places().filter(|(_, hash)| {
+            let mut announced = self.announced.iter();
+            announced.any(|(tip, time)| tip == hash && precedes_cut(*time))
+        });
+        places.collect()
     }
 
     fn revise(

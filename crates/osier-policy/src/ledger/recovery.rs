@@ -147,12 +147,14 @@ impl Ledger {
         owed.map(|owed| owed.statement.heard.clone()).collect()
     }
 
-    /// The tips of the checkpoints that this node has signed, and whose entries it may have lost since.
-    pub fn own_lost_tips(&self) -> Vec<EntryHash> {
+    /// The tips of the checkpoints that this node has signed, and whose entries it may have lost since. Each has its
+    /// checkpoint's time.
+    pub fn own_lost_tips(&self) -> Vec<(EntryHash, Timestamp)> {
         let mut tips = Vec::new();
         for statement in self.uncovered() {
             if statement.node == self.own.node() {
-                tips.extend(&statement.checkpoint.tips.hashes);
+                let signed = &statement.checkpoint;
+                tips.extend(signed.tips.hashes.iter().map(|tip| (*tip, signed.time)));
             }
         }
         tips

@@ -113,6 +113,28 @@ fn a_server_that_was_put_back_raises_a_cut_to_what_it_has_announced() {
     }
 }
 
+/// `CLO-16`: it has counted them while a rollback had taken the removal from it.
+#[test]
+fn what_a_server_has_announced_after_a_removal_is_left_to_the_admins() {
+    let mut world = club(NodeSpec::peer());
+    world.stop(AUTHOR);
+    world.stop(WITNESS);
+    world.remove_member(AUTHOR);
+    roll_back(&mut world);
+    for node in [AUTHOR, WITNESS] {
+        bring_back(&mut world, node);
+    }
+    write(&mut world, AUTHOR, 5);
+    world.run_for(10 * SEC);
+    assert_eq!([SERVER, WITNESS].map(|node| entries(&world, node)), [5, 5]);
+
+    // The copy that has the removal returns.
+    roll_back(&mut world);
+    bring_back(&mut world, WITNESS);
+    assert_eq!([SERVER, WITNESS].map(|node| entries(&world, node)), [0, 0]);
+    assert_eq!(left_to_admins(&world, SERVER), 5);
+}
+
 /// `CLO-16`: the removal is its own, although the roster began with another server.
 #[test]
 fn a_successor_that_was_put_back_raises_a_cut_too() {
