@@ -56,7 +56,7 @@ impl World {
         let source = if let Some(lie) = lie.filter(|lie| lie.omits()) {
             // A client cannot detect this lie alone, so it is not held to the real snapshot.
             let id = StoreId::from_bytes(self.rng.liar.bytes());
-            let source = censored(lie, &*node.storage.view(topic), client, id);
+            let source = censored(lie, (&node.storage, topic), client, id);
             self.checks.note_hidden(
                 index,
                 topic,
