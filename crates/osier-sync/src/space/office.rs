@@ -152,9 +152,13 @@ fn decide_term(
             }
             return Ok(Decision::TakeOver(term.clone()));
         }
-        Handover::Skipped => effects
-            .directives
-            .push((control, Directive::Declare(sx.cx.wall))),
+        Handover::Skipped => {
+            let directive = match require_no_unseen_run(log, sx) {
+                Ok(()) => Directive::Declare(sx.cx.wall),
+                Err(_) => Directive::DeclareUnseenRun(sx.cx.wall),
+            };
+            effects.directives.push((control, directive));
+        }
         Handover::DeclaredLost => {
             if !sx.all_are(topics(), |_| true) {
                 return Err(Refusal::Busy);

@@ -47,8 +47,10 @@ pub(crate) enum Directive {
     Freeze(Freeze),
     /// This node has founded the space that the topic controls.
     Found,
-    /// The owner has declared lost what this node lacks, at this time.
+    /// The owner has declared lost what this node lacks, at this time. A topic that is complete ignores it.
     Declare(Timestamp),
+    /// The same for a control topic that may only seem complete, because another topic shows a run whose end nobody saw.
+    DeclareUnseenRun(Timestamp),
     /// Drain the archives again.
     Resync,
 }
@@ -97,7 +99,9 @@ pub(super) fn on_directive(
         Directive::Found => completion.history.found(base, cx),
         Directive::Declare(_)
             if completion.history.vouches_for_itself(base) && completion.is_complete() => {}
-        Directive::Declare(time) => completion.declare(base, None, Declaration::Complete, time, cx),
+        Directive::Declare(time) | Directive::DeclareUnseenRun(time) => {
+            completion.declare(base, None, Declaration::Complete, time, cx);
+        }
         Directive::Resync => completion.fall_behind(base, BehindCause::Gap, cx),
     }
 }

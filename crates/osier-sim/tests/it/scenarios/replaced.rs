@@ -187,7 +187,7 @@ fn a_backup_of_the_store_that_was_seen_to_stop_raises_no_alarm() {
 
 /// The control topic has no entries, and a bucket may have only its checkpoint from before the run.
 #[test]
-fn a_space_whose_lost_server_ran_again_takes_no_change() {
+fn a_space_whose_lost_server_ran_again_takes_no_change_until_its_owner_decides() {
     for from_bucket in [false, true] {
         let mut world = running(&[NodeSpec::archive(), NodeSpec::peer()], |knobs| {
             knobs.closed = 1;
@@ -221,6 +221,11 @@ fn a_space_whose_lost_server_ran_again_takes_no_change() {
             .expect_err("the roster may have lost records")
             .to_string();
         assert!(refused.contains("has lost part of the space"), "{refused}");
+
+        // The owner follows that advice on a device that has yet to join.
+        let device = world.add_node(NodeSpec::light(8));
+        world.start(device);
+        assert!(world.replace_server(device, OWNER), "{from_bucket}");
     }
 }
 
