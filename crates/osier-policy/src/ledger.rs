@@ -59,7 +59,7 @@ pub use self::{
     backup::{as_of_backup, as_of_upload},
     compat::{state_declaration, stated_declaration},
     own_log::RunStart,
-    recovery::Recovery,
+    recovery::{Arrears, Recovery},
     report::{Lack, TipsToCheck},
     statement::Heard,
     stored::{LedgerWrite, StoredLedger},

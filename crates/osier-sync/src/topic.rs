@@ -218,7 +218,7 @@ impl Topic {
                 .history
                 .change_trust(base, command, (node, entry), cx),
             Input::DeclareComplete { command, .. } => {
-                completion.declare(base, Some(command), Declaration::Complete, cx.wall, cx);
+                completion.declare_complete(base, Some(command), cx.wall, cx);
             }
             Input::DeclareRestored { command, .. } => {
                 completion.declare(base, Some(command), Declaration::Restored, cx.wall, cx);

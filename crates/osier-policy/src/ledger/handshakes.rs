@@ -12,7 +12,7 @@ use super::{Ledger, statement::Statement};
 #[derive(Debug, Clone, Default)]
 pub(super) struct Handshakes(BTreeMap<NodeId, Handshake>);
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Handshake {
     entries: u64,
     state: StateHash,
@@ -67,6 +67,12 @@ impl Handshakes {
             })
             .count()
             > 0
+    }
+
+    /// Leaves only the handshakes that have come since `earlier`.
+    pub(super) fn remove_all_of(&mut self, earlier: &Self) {
+        self.0
+            .retain(|node, shown| earlier.0.get(node) != Some(shown));
     }
 
     pub(super) fn retain(&mut self, counts: impl Fn(NodeId) -> bool) {

@@ -114,6 +114,14 @@ impl Hints {
         equal.count() > 0
     }
 
+    /// Leaves only the hints that have come or changed since `earlier`.
+    pub(super) fn remove_all_of(&mut self, earlier: &Self) {
+        self.open
+            .retain(|node, hint| earlier.open.get(node) != Some(hint));
+        self.shown
+            .retain(|node, hint| earlier.shown.get(node) != Some(hint));
+    }
+
     pub(super) fn retain(&mut self, counts: impl Fn(NodeId) -> bool) -> bool {
         let shown = self.shown.extract_if(.., |node, _| !counts(*node));
         let open = self.open.extract_if(.., |node, _| !counts(*node));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use osier_core::{EntryHash, NodeId, RunRow, StoreId, Timestamp};
+use osier_core::{EntryHash, NodeId, Point, RunRow, StoreId, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -25,6 +25,15 @@ pub struct Recovery {
     pub unmet: BTreeSet<NodeId>,
     /// Whether a person has accepted that a write may fork its chain.
     pub allows_writes: bool,
+}
+
+/// What was announced and not held at some moment.
+#[derive(Debug)]
+pub struct Arrears {
+    points: Vec<Point>,
+    overflowed: BTreeSet<NodeId>,
+    hints: Hints,
+    handshakes: Handshakes,
 }
 
 impl Ledger {
@@ -91,10 +100,31 @@ impl Ledger {
             .map(|store| store.newest.checkpoint.store)
     }
 
+    /// What a declaration would give up now.
+    pub fn arrears(&self) -> Arrears {
+        let mut points = Vec::new();
+        for statement in self.uncovered() {
+            points.push(statement.point);
+            points.extend(&statement.log);
+        }
+        Arrears {
+            points,
+            overflowed: self.announcements.overflowed().clone(),
+            hints: self.hints.clone(),
+            handshakes: self.handshakes.clone(),
+        }
+    }
+
     /// Gives up all that is owed, and whatever the stores that are out of reach may hold.
     pub fn declare_lost(&mut self, now: Timestamp) {
+        self.give_up(&self.arrears(), now);
+    }
+
+    /// Carries out a declaration that was made at `time`. What other nodes have announced since stays owed, because the person
+    /// knew nothing of it.
+    pub fn give_up(&mut self, arrears: &Arrears, time: Timestamp) {
         self.recovery.recovery = None;
-        self.recovery.declared = Some((now, self.store()));
+        self.recovery.declared = Some((time, self.store()));
         let mut ahead = self.announcements.overflowed().clone();
         let nodes = self.stores.newest().map(|newest| newest.node);
         ahead.extend(nodes.filter(|node| self.is_hinted(*node)));
@@ -103,13 +133,16 @@ impl Ledger {
                 ahead.contains(&store.newest.node) || !store.newest.is_held(&self.vector);
             store.account(&self.vector) != Account::Settled || has_more && store.has_ended()
         });
-        self.hints = Hints::default();
-        self.handshakes = Handshakes::default();
-        for node in ahead {
-            self.announcements.forgive_overflow(node);
+        self.hints.remove_all_of(&arrears.hints);
+        self.handshakes.remove_all_of(&arrears.handshakes);
+        for node in &arrears.overflowed {
+            self.announcements.forgive_overflow(*node);
         }
-        let lost = self.uncovered();
-        self.merge(lost.iter().map(|lost| RunRow::giving_up(lost.point)));
+        let mut own = self.uncovered();
+        own.retain(|statement| self.is_own(statement.node));
+        let own = own.iter().map(|statement| statement.point);
+        let lost = own.chain(arrears.points.iter().copied());
+        self.merge(lost.map(RunRow::giving_up));
         self.conclude();
         self.note(Change::Standing);
     }

@@ -473,6 +473,22 @@ fn a_declaration_covers_the_last_checkpoints_of_that_run_but_not_a_new_run() {
 
 /// `CMP-209`: filling in text moves an entry, so the log grows while the count does not.
 #[test]
+fn a_declaration_does_not_give_up_what_is_announced_before_it_takes_effect() {
+    let mut ledger = ledger();
+    for node in [A, B, C] {
+        ledger.learn(&signed(node, 3, 10));
+    }
+    let arrears = ledger.arrears();
+    ledger.learn(&signed(A, 5, 30));
+    ledger.hint(id(B), 5, None);
+    ledger.give_up(&arrears, at(20));
+    assert_eq!(
+        [A, B, C].map(|node| account(&ledger, node)),
+        [Account::Ahead, Account::Ahead, Account::Settled]
+    );
+}
+
+#[test]
 fn an_archive_that_has_gained_text_is_asked_again() {
     let mut ledger = ledger();
     ledger.learn(&signed(A, 7, 100));

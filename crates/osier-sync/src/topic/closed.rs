@@ -23,7 +23,7 @@ use crate::{
         },
         base::Base,
         collector::Collector,
-        commits::{Declaration, Origin},
+        commits::Origin,
         completion::Completion,
         following,
         history::History,
@@ -100,7 +100,7 @@ pub(super) fn on_directive(
         Directive::Declare(_)
             if completion.history.vouches_for_itself(base) && completion.is_complete() => {}
         Directive::Declare(time) | Directive::DeclareUnseenRun(time) => {
-            completion.declare(base, None, Declaration::Complete, time, cx);
+            completion.declare_complete(base, None, time, cx);
         }
         Directive::Resync => completion.fall_behind(base, BehindCause::Gap, cx),
     }

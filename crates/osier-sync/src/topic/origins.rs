@@ -77,7 +77,7 @@ pub(super) fn on_stored(
             trust::on_edit_stored(base, completion, command, change, cx);
         }
         Origin::Declared(command, record, what) => {
-            completion.history.declared(base, record, what, cx);
+            completion.history.declared(base, record, &what, cx);
             if let Some(command) = command {
                 cx.reply(command, Ok(Reply::Done));
             }

@@ -128,6 +128,17 @@ impl Completion {
         base.peers.settle_claims(&base.commits);
     }
 
+    pub(crate) fn declare_complete(
+        &mut self,
+        base: &mut Base,
+        command: Option<CommandId>,
+        time: Timestamp,
+        cx: &mut Context<'_>,
+    ) {
+        let what = Declaration::Complete(Box::new(self.history.ledger().arrears()));
+        self.declare(base, command, what, time, cx);
+    }
+
     /// Handles a person's declaration. It takes effect once it is durable. That of a closed space's owner comes
     /// with a term, and has no command.
     pub(crate) fn declare(
@@ -140,14 +151,15 @@ impl Completion {
     ) {
         let mut record = CompletenessRecord::new(true, self.history.completeness().complete_until);
         record.declared = Some(time);
+        let is_restored = matches!(what, Declaration::Restored);
         let refusal = if !base.acts_as_archive() || !base.commits.is_whole() {
             "only an archive that has dropped nothing can be declared complete; join the topic \
              with the role archive, or declare it on a node that did"
         } else if base.commits.is_unreadable() {
             "this node's bucket has lost offloaded entries; repair the bucket first"
-        } else if what == Declaration::Restored && !base.is_only_archive() {
+        } else if is_restored && !base.is_only_archive() {
             "another archive can confirm this history"
-        } else if what == Declaration::Restored && !self.buckets.has_complete_bucket(cx.me) {
+        } else if is_restored && !self.buckets.has_complete_bucket(cx.me) {
             "this node's bucket does not have the whole history"
         } else {
             return self.history.commit(

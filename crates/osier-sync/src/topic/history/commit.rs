@@ -86,7 +86,7 @@ impl History {
             Origin::Token(peer, last) => token = Some((*peer, last.clone())),
             Origin::Trust(_, change) => trust = Some(*change),
             Origin::Declared(_, record, what) => {
-                notes.extend(self.declaration_notes(*record, *what));
+                notes.extend(self.declaration_notes(*record, what));
             }
             // Anybody with the ticket can make an offer, also the revoked writer.
             Origin::Offered((client, _)) => {

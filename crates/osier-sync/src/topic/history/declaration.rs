@@ -93,13 +93,13 @@ impl History {
     pub(super) fn declaration_notes(
         &self,
         record: CompletenessRecord,
-        what: Declaration,
+        what: &Declaration,
     ) -> [Note; 3] {
         let mut ledger = self.ledger.clone();
-        if what == Declaration::Complete
+        if let Declaration::Complete(arrears) = what
             && let Some(now) = record.declared
         {
-            ledger.declare_lost(now);
+            ledger.give_up(arrears, now);
         }
         let ([ledger, runs], _) = ledger.to_notes();
         [Note::Completeness(record), ledger, runs]
@@ -109,18 +109,18 @@ impl History {
         &mut self,
         base: &mut Base,
         record: CompletenessRecord,
-        what: Declaration,
+        what: &Declaration,
         cx: &mut Context<'_>,
     ) {
-        if what == Declaration::Dismissed {
+        if matches!(what, Declaration::Dismissed) {
             self.completeness.declared = None;
         } else {
             self.completeness = record;
         }
-        if what == Declaration::Complete
+        if let Declaration::Complete(arrears) = what
             && let Some(now) = record.declared
         {
-            self.ledger.declare_lost(now);
+            self.ledger.give_up(arrears, now);
             self.own_bucket.give_up();
         }
         self.announce_declaration(base, cx);
