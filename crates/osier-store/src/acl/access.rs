@@ -96,6 +96,14 @@ pub(crate) fn keeps_nothing(
     Ok(row.orders_erasure(tables, no)? && !tables.cut.contains(&key::node(no, node))?)
 }
 
+pub(crate) fn is_erased_by_roster(
+    tables: &TableSet<impl Transaction>,
+    no: TopicNo,
+    node: &NodeId,
+) -> Result<bool> {
+    Ok(read(tables, no, node)?.is_some_and(|row| row.record == ERASED))
+}
+
 /// See [`osier_view::View::revoked`].
 pub(crate) fn revoked(tables: &ReadTables, no: TopicNo, node: &NodeId) -> Result<Option<Revoked>> {
     let Some(row) = read(tables, no, node)?.filter(|row| row.revoked.is_some()) else {

@@ -110,7 +110,8 @@ pub(super) fn replace(topic: &mut TopicTxn<'_, '_>, edit: &ScreenEdit) -> Result
     };
     let mut staying = BTreeSet::new();
     for entry in &edit.entries {
-        if access::keeps_nothing(topic.tables, no, &entry.signer())? {
+        // Only a roster is known in full. After a revocation in an open topic, a cache may have missed a new grant (`LGT-12`).
+        if access::is_erased_by_roster(topic.tables, no, &entry.signer())? {
             continue;
         }
         let entry = retraction::without_retracted_text(topic, entry)?;

@@ -220,6 +220,26 @@ fn a_revoked_writer_leaves_a_saved_screen() {
     assert_eq!(of_writer(last_screen(&mut world)), 0);
 }
 
+#[test]
+fn a_writer_returns_to_a_saved_screen_by_a_grant_that_the_cache_has_missed() {
+    let mut world = running(&[NodeSpec::light(100), NodeSpec::peer()], |knobs| {
+        knobs.granted = 1;
+        knobs.values = 1;
+    });
+    let node = world.node_id(MEMBER);
+    write(&mut world, SERVER, 120);
+    world.publish_control(SERVER, 0, &Control::Revoke { node, last: None });
+    settle(&mut world);
+    away(&mut world, |world| {
+        publish_grant(world, MEMBER, Control::WRITER_RANK, Role::Peer);
+        write(world, SERVER, 120);
+        write(world, MEMBER, 10);
+        world.publish_large(SERVER, 0, 1, 70_000);
+    });
+    let shown = last_screen(&mut world);
+    assert_eq!(shown.iter().filter(|it| it.author() == node).count(), 10);
+}
+
 /// The member that could refill it is away.
 #[test]
 fn a_wiped_archive_does_not_empty_a_saved_screen() {
