@@ -50,8 +50,15 @@ use osier_core::{
 };
 
 use self::{
-    announcements::Announcements, answers::Answers, dormant::Dormant, handshakes::Handshakes,
-    hints::Hints, own_log::OwnLog, recovery::RecoveryState, statement::Statement, stores::Stores,
+    announcements::Announcements,
+    answers::Answers,
+    dormant::Dormant,
+    handshakes::Handshakes,
+    hints::Hints,
+    own_log::OwnLog,
+    recovery::RecoveryState,
+    statement::Statement,
+    stores::{Presence, Store, Stores},
     text::TextAsked,
 };
 pub use self::{
@@ -132,6 +139,17 @@ impl Ledger {
         if let Some(statement) = self.add(heard) {
             let has_changed = self.stores.meet(&statement);
             self.note_if(has_changed, Change::Standing);
+        }
+        self.conclude();
+    }
+
+    /// The same for a session that began before this node slept. The store has come back, and nobody knows for how long.
+    pub fn meet_asleep(&mut self, heard: &Heard) {
+        self.add(heard);
+        let is_back = |store: &Store| store.newest.key() == heard.key() && store.has_ended();
+        if self.stores.get(heard.key()).is_some_and(is_back) {
+            self.stores.set_presence(&Presence::Unknown, is_back);
+            self.note(Change::Standing);
         }
         self.conclude();
     }

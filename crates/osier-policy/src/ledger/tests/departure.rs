@@ -265,3 +265,19 @@ fn a_backup_that_undoes_a_departure_is_covered_like_any_checkpoint() {
         assert_eq!(ledger.tips_to_check(7), []);
     }
 }
+
+#[test]
+fn a_store_that_answers_while_this_node_sleeps_has_come_back_unwatched() {
+    let mut ledger = ledger();
+    drain(&mut ledger, &signed(A, 3, 10));
+    ledger.leave(id(A));
+    ledger.sleep();
+    assert_eq!(account(&ledger, A), Account::Settled);
+    ledger.meet_asleep(&signed(A, 3, 20));
+    assert_eq!(account(&ledger, A), Account::Open);
+
+    // A late answer takes nothing from a meeting since.
+    drain(&mut ledger, &signed(A, 3, 30));
+    ledger.meet_asleep(&signed(A, 3, 20));
+    assert_eq!(account(&ledger, A), Account::Settled);
+}
