@@ -95,7 +95,9 @@ impl Completion {
         let is_new = |node: &NodeId| {
             let peer = &base.peers[node];
             let is_under_way = peer.session().is_some() || base.is_serving_untrusted(*node);
-            base.authority.admits(*node) && !is_under_way && peer.retry_at().is_none()
+            // One that was lost is dialled again only after a backoff, which can outlast the wait.
+            let is_asked_now = peer.is_connected() && peer.retry_at().is_none();
+            base.authority.admits(*node) && !is_under_way && is_asked_now
         };
         if unmet.iter().any(is_new) || no_provider_at(self.waiting_since) <= cx.now {
             self.waiting_since = cx.now;
