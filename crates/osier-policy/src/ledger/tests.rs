@@ -471,7 +471,7 @@ fn a_declaration_covers_the_last_checkpoints_of_that_run_but_not_a_new_run() {
     assert_eq!(ledger.account(id(A), false), Account::Ahead);
 }
 
-/// `CMP-209`: filling in text moves an entry, so the log grows while the count does not.
+/// `CMP-206`.
 #[test]
 fn a_declaration_does_not_give_up_what_is_announced_before_it_takes_effect() {
     let mut ledger = ledger();
@@ -488,6 +488,7 @@ fn a_declaration_does_not_give_up_what_is_announced_before_it_takes_effect() {
     );
 }
 
+/// `CMP-209`: filling in text moves an entry, so the log grows while the count does not.
 #[test]
 fn an_archive_that_has_gained_text_is_asked_again() {
     let mut ledger = ledger();
