@@ -57,6 +57,11 @@ impl RunRow {
         }
     }
 
+    /// Whether it says that `point` is held.
+    pub fn holds(&self, point: Point) -> bool {
+        self.run == point.run && point.position <= self.held
+    }
+
     /// Whether it says that `point` is held or given up.
     pub fn settles(&self, point: Point) -> bool {
         self.run == point.run && point.position <= self.held.max(self.given_up)

@@ -66,7 +66,7 @@ pub use self::{
     backup::{as_of_backup, as_of_upload},
     compat::{state_declaration, stated_declaration},
     own_log::RunStart,
-    recovery::{Arrears, Recovery},
+    recovery::{Owed, Recovery},
     report::{Lack, TipsToCheck},
     statement::Heard,
     stored::{LedgerWrite, StoredLedger},
@@ -144,7 +144,7 @@ impl Ledger {
     }
 
     /// The same for a session that began before this node slept. The store has come back, and nobody knows for how long.
-    pub fn meet_asleep(&mut self, heard: &Heard) {
+    pub fn meet_across_sleep(&mut self, heard: &Heard) {
         self.add(heard);
         let is_back = |store: &Store| store.newest.key() == heard.key() && store.has_ended();
         if self.stores.get(heard.key()).is_some_and(is_back) {

@@ -50,8 +50,8 @@ pub use deadline::{
 pub use facts::{Absence, Contiguous, Facts, LocalFacts, ProviderFacts, ProviderWait};
 pub use fallback::{BucketFacts, Fallback, fallback};
 pub use ledger::{
-    Account, Arrears, Change, Doubt, Heard, Lack, Ledger, LedgerWrite, Recovery, RunStart,
-    StoreKey, StoredLedger, TextSource, TipsToCheck, as_of_backup, as_of_upload, state_declaration,
+    Account, Change, Doubt, Heard, Lack, Ledger, LedgerWrite, Owed, Recovery, RunStart, StoreKey,
+    StoredLedger, TextSource, TipsToCheck, as_of_backup, as_of_upload, state_declaration,
     stated_declaration,
 };
 pub use outcome::{CutReason, Outcome, Phase, Proof, RefuseReason};

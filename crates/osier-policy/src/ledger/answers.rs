@@ -50,8 +50,7 @@ impl Ledger {
         // An answer counts only for a node that holds its point. Draining the archive does not lead there if its checkpoint has no
         // room for the run that gave the answer, or has given that run up.
         let is_usable = |answer: Point| {
-            let holds = |row: RunRow| row.run == answer.run && answer.position <= row.held;
-            answer.run.node == archive && latest.listed().any(holds)
+            answer.run.node == archive && latest.listed().any(|row| row.holds(answer))
         };
         let mut unlisted = Vec::new();
         let mut lagging = Vec::new();

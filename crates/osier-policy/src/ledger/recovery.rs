@@ -29,7 +29,7 @@ pub struct Recovery {
 
 /// What was announced and not held at some moment.
 #[derive(Debug)]
-pub struct Arrears {
+pub struct Owed {
     points: Vec<Point>,
     overflowed: BTreeSet<NodeId>,
     hints: Hints,
@@ -101,13 +101,13 @@ impl Ledger {
     }
 
     /// What a declaration would give up now.
-    pub fn arrears(&self) -> Arrears {
+    pub fn owed(&self) -> Owed {
         let mut points = Vec::new();
         for statement in self.uncovered() {
             points.push(statement.point);
             points.extend(&statement.log);
         }
-        Arrears {
+        Owed {
             points,
             overflowed: self.announcements.overflowed().clone(),
             hints: self.hints.clone(),
@@ -117,12 +117,12 @@ impl Ledger {
 
     /// Gives up all that is owed, and whatever the stores that are out of reach may hold.
     pub fn declare_lost(&mut self, now: Timestamp) {
-        self.give_up(&self.arrears(), now);
+        self.give_up(&self.owed(), now);
     }
 
     /// Carries out a declaration that was made at `time`. What other nodes have announced since stays owed, because the person
     /// knew nothing of it.
-    pub fn give_up(&mut self, arrears: &Arrears, time: Timestamp) {
+    pub fn give_up(&mut self, owed: &Owed, time: Timestamp) {
         self.recovery.recovery = None;
         self.recovery.declared = Some((time, self.store()));
         let mut ahead = self.announcements.overflowed().clone();
@@ -133,15 +133,15 @@ impl Ledger {
                 ahead.contains(&store.newest.node) || !store.newest.is_held(&self.vector);
             store.account(&self.vector) != Account::Settled || has_more && store.has_ended()
         });
-        self.hints.remove_all_of(&arrears.hints);
-        self.handshakes.remove_all_of(&arrears.handshakes);
-        for node in &arrears.overflowed {
+        self.hints.remove_all_of(&owed.hints);
+        self.handshakes.remove_all_of(&owed.handshakes);
+        for node in &owed.overflowed {
             self.announcements.forgive_overflow(*node);
         }
         let mut own = self.uncovered();
         own.retain(|statement| self.is_own(statement.node));
         let own = own.iter().map(|statement| statement.point);
-        let lost = own.chain(arrears.points.iter().copied());
+        let lost = own.chain(owed.points.iter().copied());
         self.merge(lost.map(RunRow::giving_up));
         self.conclude();
         self.note(Change::Standing);

@@ -478,10 +478,10 @@ fn a_declaration_does_not_give_up_what_is_announced_before_it_takes_effect() {
     for node in [A, B, C] {
         ledger.learn(&signed(node, 3, 10));
     }
-    let arrears = ledger.arrears();
+    let owed = ledger.owed();
     ledger.learn(&signed(A, 5, 30));
     ledger.hint(id(B), 5, None);
-    ledger.give_up(&arrears, at(20));
+    ledger.give_up(&owed, at(20));
     assert_eq!(
         [A, B, C].map(|node| account(&ledger, node)),
         [Account::Ahead, Account::Ahead, Account::Settled]

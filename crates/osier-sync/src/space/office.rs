@@ -101,7 +101,9 @@ fn decide_request(
     // Any other refusal may be due to the records that a restore has lost.
     if !matches!(sequenced, Err(Refusal::NotSequencer(_) | Refusal::Forked)) {
         require_office(handovers, log, sx)?;
-        require_no_unseen_run(log, sx)?;
+        if has_unseen_run(log, sx) {
+            return Err(Refusal::Incomplete);
+        }
     }
     let (Sequenced::New(record) | Sequenced::Known(record)) = sequenced?;
     let writers = sequencer.writers_ended_by(request);
@@ -153,9 +155,10 @@ fn decide_term(
             return Ok(Decision::TakeOver(term.clone()));
         }
         Handover::Skipped => {
-            let directive = match require_no_unseen_run(log, sx) {
-                Ok(()) => Directive::Declare(sx.cx.wall),
-                Err(_) => Directive::DeclareUnseenRun(sx.cx.wall),
+            let directive = if has_unseen_run(log, sx) {
+                Directive::DeclareUnseenRun(sx.cx.wall)
+            } else {
+                Directive::Declare(sx.cx.wall)
             };
             effects.directives.push((control, directive));
         }
@@ -185,20 +188,17 @@ pub(super) fn require_office(
 }
 
 /// A run whose end nobody saw may have signed records too, even if only another topic shows that run (`STO-234`).
-fn require_no_unseen_run(log: &Log, sx: &SpaceContext<'_>) -> Result<(), Refusal> {
+fn has_unseen_run(log: &Log, sx: &SpaceContext<'_>) -> bool {
     // A replacement gives up the lost records first, and the topics' entries only after its own requests (`CLO-11`).
     if sx.all_are([sx.cx.topic], Topic::is_declared_since_loss) {
-        return Ok(());
+        return false;
     }
     let mut topics = log
         .roster()
         .topics()
         .keys()
         .filter_map(|id| sx.topics.get(id));
-    if topics.any(|topic| topic.has_unseen_run()) {
-        return Err(Refusal::Incomplete);
-    }
-    Ok(())
+    topics.any(|topic| topic.has_unseen_run())
 }
 
 /// A cut made from part of a topic would withdraw entries that were confirmed.

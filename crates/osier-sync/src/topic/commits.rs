@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use osier_core::{
     CompletenessRecord, Entry, EntryHash, Forks, KeyedWrite, NodeId, OrderKey, Timestamp, Verified,
 };
-use osier_policy::{Arrears, LedgerWrite};
+use osier_policy::{LedgerWrite, Owed};
 use osier_session::{
     BucketEvidence, CacheEdit, LogEnd, Lsn, MissingText, Summary, Token, cache_coverage,
 };
@@ -55,8 +55,8 @@ pub(crate) struct StoreState {
 /// A person's decision about lost entries.
 #[derive(Debug)]
 pub(crate) enum Declaration {
-    /// What this node holds is all there is. These were the arrears when the person decided so.
-    Complete(Box<Arrears>),
+    /// What this node holds is all there is. This was owed when the person decided so.
+    Complete(Box<Owed>),
     /// Its own bucket and its members have all that is left.
     Restored,
     /// The members need no longer be told of an earlier declaration.

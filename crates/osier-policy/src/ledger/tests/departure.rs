@@ -273,11 +273,11 @@ fn a_store_that_answers_while_this_node_sleeps_has_come_back_unwatched() {
     ledger.leave(id(A));
     ledger.sleep();
     assert_eq!(account(&ledger, A), Account::Settled);
-    ledger.meet_asleep(&signed(A, 3, 20));
+    ledger.meet_across_sleep(&signed(A, 3, 20));
     assert_eq!(account(&ledger, A), Account::Open);
 
     // A late answer takes nothing from a meeting since.
     drain(&mut ledger, &signed(A, 3, 30));
-    ledger.meet_asleep(&signed(A, 3, 20));
+    ledger.meet_across_sleep(&signed(A, 3, 20));
     assert_eq!(account(&ledger, A), Account::Settled);
 }

@@ -135,7 +135,7 @@ impl Completion {
         time: Timestamp,
         cx: &mut Context<'_>,
     ) {
-        let what = Declaration::Complete(Box::new(self.history.ledger().arrears()));
+        let what = Declaration::Complete(Box::new(self.history.ledger().owed()));
         self.declare(base, command, what, time, cx);
     }
 

@@ -23,7 +23,7 @@ impl History {
         if is_fresh {
             self.ledger.meet(heard);
         } else {
-            self.ledger.meet_asleep(heard);
+            self.ledger.meet_across_sleep(heard);
         }
         // The connection can close before the session's events are through.
         let peer = base.peers.get(&heard.node);

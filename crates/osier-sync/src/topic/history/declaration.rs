@@ -96,10 +96,10 @@ impl History {
         what: &Declaration,
     ) -> [Note; 3] {
         let mut ledger = self.ledger.clone();
-        if let Declaration::Complete(arrears) = what
+        if let Declaration::Complete(owed) = what
             && let Some(now) = record.declared
         {
-            ledger.give_up(arrears, now);
+            ledger.give_up(owed, now);
         }
         let ([ledger, runs], _) = ledger.to_notes();
         [Note::Completeness(record), ledger, runs]
@@ -117,10 +117,10 @@ impl History {
         } else {
             self.completeness = record;
         }
-        if let Declaration::Complete(arrears) = what
+        if let Declaration::Complete(owed) = what
             && let Some(now) = record.declared
         {
-            self.ledger.give_up(arrears, now);
+            self.ledger.give_up(owed, now);
             self.own_bucket.give_up();
         }
         self.announce_declaration(base, cx);
