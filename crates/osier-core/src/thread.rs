@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use crate::{
     entry::{Entry, EntryHeader, Item, Kind, Seq},
-    id::{EntryHash, Slot, SubjectId},
+    id::{EntryHash, ItemHash, Slot, SubjectId},
     time::Timestamp,
     value::{Label, ValueContent, value_items},
 };
@@ -55,12 +55,17 @@ impl Thread {
     /// An item leaves its hash behind, so a retracted reply keeps its place.
     pub fn contains(self, entry: &Entry) -> bool {
         parent_item(entry.header().kind(), entry.items())
-            .is_some_and(|item| item.hash() == Item::Held(self.item()).hash())
+            .is_some_and(|item| item.hash() == self.item_hash())
     }
 
     /// The second item of each reply.
     pub fn item(self) -> Bytes {
         [PARENT_PREFIX, self.0.as_bytes()].concat().into()
+    }
+
+    /// What a retraction leaves of that item.
+    pub fn item_hash(self) -> ItemHash {
+        Item::Held(self.item()).hash()
     }
 
     /// The subject of its pointers. No application can name it, and no retraction of the parent reaches it.

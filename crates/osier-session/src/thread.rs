@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use osier_core::{EntryHash, EntryHeader, Kind, NodeId, OrderKey, Seq, SetSum, Thread};
+use osier_core::{EntryHash, EntryHeader, Item, ItemHash, NodeId, OrderKey, Seq, SetSum, Thread};
 use osier_view::{LogRow, Lsn, Mark, OutlineAuthor, View, ViewError, tips_of};
 use serde::{Deserialize, Serialize};
 
@@ -15,8 +15,15 @@ use crate::{
 /// The threads of one snapshot.
 pub struct Threads<'a> {
     view: &'a dyn View,
-    /// The replies whose pointers have yet to arrive.
-    strays: Vec<(Thread, Mark)>,
+    strays: Vec<Stray>,
+}
+
+/// A reply whose pointer has yet to arrive.
+struct Stray {
+    /// The hash of the item that names its parent, which outlasts a retraction (`THR-1`).
+    parent: ItemHash,
+    mark: Mark,
+    is_readable: bool,
 }
 
 /// The replies to one message that have their content. The field order is the wire format.
@@ -57,9 +64,9 @@ impl<'a> Threads<'a> {
         for pointer in pointers {
             replies.extend(self.pointed_at(pointer, thread)?);
         }
-        for (of, mark) in &self.strays {
-            if *of == thread && author.is_none_or(|author| *author == mark.author()) {
-                replies.insert(*mark, true);
+        for stray in self.strays_of(thread) {
+            if author.is_none_or(|author| *author == stray.mark.author()) {
+                replies.insert(stray.mark, stray.is_readable);
             }
         }
         Ok(replies)
@@ -85,8 +92,14 @@ impl<'a> Threads<'a> {
 
     /// Whether a reply may have been stored at or before a log position.
     pub(crate) fn has_begun_by(&self, thread: Thread, position: Lsn) -> Result<bool, ViewError> {
-        let has_stray = self.strays.iter().any(|(of, _)| *of == thread);
+        let has_stray = self.strays_of(thread).next().is_some();
         Ok(has_stray || has_values_by(self.view, thread.subject(), position)?)
+    }
+
+    fn strays_of(&self, thread: Thread) -> impl Iterator<Item = &Stray> {
+        let parent = thread.item_hash();
+        let strays = self.strays.iter();
+        strays.filter(move |stray| stray.parent == parent)
     }
 
     /// Reads no text, and never waits for a bucket.
@@ -159,25 +172,44 @@ fn entries_after_gaps(view: &dyn View) -> Result<BTreeSet<EntryHash>, ViewError>
     Ok(found)
 }
 
-/// `None` unless the entry is on disk, and names a parent.
-fn stored_reply(view: &dyn View, hash: EntryHash) -> Result<Option<(Thread, Mark)>, ViewError> {
+/// `None` unless the entry is on disk, and names a parent or may have done so. Reads no text.
+fn stored_reply(view: &dyn View, hash: EntryHash) -> Result<Option<Stray>, ViewError> {
     let Some(position) = view.place(&hash)? else {
         return Ok(None);
     };
     let item = view.small_item(position, Thread::ITEM, Thread::ITEM_BYTES)?;
-    let Some(thread) = item.and_then(|item| Thread::parse(&item)) else {
+    let parent = match &item {
+        Some(item) => Thread::parse(item).map(Thread::item_hash),
+        None => erased_parent(view, &hash)?,
+    };
+    let Some(parent) = parent else {
         return Ok(None);
     };
-    let header = view.header(&hash)?;
-    let header = header.filter(|header| header.kind() == Kind::APPLICATION);
-    Ok(header.map(|header| (thread, Mark::of_header(hash, &header))))
+    let header = view.header(&hash)?.filter(Thread::fits);
+    Ok(header.map(|header| Stray {
+        parent,
+        mark: Mark::of_header(hash, &header),
+        is_readable: item.is_some(),
+    }))
+}
+
+/// The hash of the second item, if the entry lacks the bytes of two.
+fn erased_parent(view: &dyn View, hash: &EntryHash) -> Result<Option<ItemHash>, ViewError> {
+    let absent = view.dropped_items(hash)? + view.missing_items(hash)?.len();
+    if absent != usize::from(Thread::ITEMS) {
+        return Ok(None);
+    }
+    let Some(LogRow::Local(entry)) = view.row(hash)? else {
+        return Ok(None);
+    };
+    Ok(entry.items().get(usize::from(Thread::ITEM)).map(Item::hash))
 }
 
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
     use osier_core::{
-        Entry, Retraction, Verified,
+        Entry, Kind, Retraction, Verified,
         testing::{Chain, secret, topic},
     };
     use osier_view::Source;
@@ -217,6 +249,19 @@ mod tests {
         );
         assert_eq!((retracted.count, retracted.own_last), (1, Seq::new(4)));
         assert_eq!(count(&reply, &all), ReplyCount::default());
+    }
+
+    /// `THR-1`.
+    #[test]
+    fn a_retracted_reply_keeps_its_place_without_its_pointer() {
+        let parent = Chain::new(1).next(b"question");
+        let [_, reply] = Chain::new(2).reply(&parent, "one");
+        let stored = [Retraction::erase(&reply)];
+        let view = MemorySource::with(1, &stored).view(topic()).unwrap();
+        let threads = Threads::new(&*view).unwrap();
+        let replies = |of: &Entry| threads.replies(Thread(of.hash()), None).unwrap();
+        assert_eq!(replies(&parent), [(Mark::of(&reply), false)].into());
+        assert_eq!(replies(&reply), [].into());
     }
 
     /// `THR-3`.
