@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use osier_core::{EntryHash, Head, TopicId, limit::CHECKPOINT_TIPS_MAX};
-use osier_store::{
-    Batch, Committed, CommittedTopic, ControlRow, Retention, Store, StoreError, Unreplicated,
-};
+use osier_session::Unreplicated;
+use osier_store::{Batch, Committed, CommittedTopic, ControlRow, Retention, Store, StoreError};
 use osier_sync::{Commit, DiskError, PruneReport, Pruning, TopicReport};
 
 use crate::{
@@ -141,10 +140,9 @@ impl Committer {
         committed: &mut CommittedTopic,
         now_ms: u64,
     ) -> Result<(), StoreError> {
-        let unreplicated = commit
-            .unreplicated
-            .map(|(author, from)| Unreplicated { author, from });
-        let pruned = self.store.prune(commit.topic, now_ms, unreplicated)?;
+        let pruned = self
+            .store
+            .prune(commit.topic, now_ms, commit.unreplicated)?;
         note_prune(committed, &pruned);
         Ok(())
     }
@@ -158,9 +156,7 @@ impl Committer {
         now_ms: u64,
     ) -> Result<(), StoreError> {
         let topic = commit.topic;
-        let unreplicated = commit
-            .unreplicated
-            .map(|(author, from)| Unreplicated { author, from });
+        let unreplicated = commit.unreplicated;
         if let Some(known) = self.pruning.get_mut(&topic) {
             *known = unreplicated;
             return Ok(());

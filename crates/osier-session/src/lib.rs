@@ -120,7 +120,7 @@ pub use osier_view::{
     CacheEdit, Copies, Demand, Hole, LinkedDevices, LogPage, LogRow, Lsn, Mark, MarkRange,
     MarkTextInvalid, Members, MissingText, Offloaded, Omitted, Outline, OwnBudget, QuarantineEdit,
     Revoked, RowPage, ScreenEdit, ScreenPart, Source, StorePoint, Summary, Token, Uncached,
-    ValueRow, View, ViewError, cache_coverage, is_message, range_item, tips_of,
+    Unreplicated, ValueRow, View, ViewError, cache_coverage, is_message, range_item, tips_of,
 };
 pub use output::{ClientEnd, CutReason, Ingest, ProviderEnd, SessionOutput, Started};
 pub use peer_address::PeerAddress;

@@ -60,7 +60,7 @@ pub use offload::testing::MemoryBucket;
 pub use osier_core::StoreId;
 pub use osier_reconcile::{Bound, Item, Storage, Sum, Summary, VectorStorage};
 pub use osier_view::{LogRow, Lsn, View, ViewError};
-pub use retention::{FUTURE_SLACK_MS, PruneReport, Retention, Unreplicated, Unseen};
+pub use retention::{FUTURE_SLACK_MS, PruneReport, Retention, Unseen};
 pub use snapshot::Snapshot;
 pub use store::Store;
 pub use topic::{

@@ -18,14 +18,11 @@ mod unseen;
 use std::collections::{BTreeSet, btree_map::Entry};
 
 use osier_core::{EntryHash, Kind, NodeId, OrderKey, Timestamp, TopicId};
-use osier_view::{Lsn, MissingText, Summary};
+use osier_view::{Lsn, MissingText, Summary, Unreplicated};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::{admit::link_or_reject, lift_floor::lift_floor};
-pub use self::{
-    floor::{FUTURE_SLACK_MS, Unreplicated},
-    unseen::Unseen,
-};
+pub use self::{floor::FUTURE_SLACK_MS, unseen::Unseen};
 use crate::{
     acl::access,
     commit::topic_txn::TopicTxn,

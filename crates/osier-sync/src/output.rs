@@ -13,7 +13,7 @@ use osier_session::{
     Advance, BucketReader, CacheEdit, ChainListing, Checkpoints, FailureReason, Hello, Interest,
     LogPrefix, Lsn, Notice, OfferScope, PeerAddress, Query, ReadGoal, RefreshOrder, Refuse,
     RefuseReason, ReplayStep, RequestKind, RosterOrder, Source, Span, StandbyNews, StandbyOrder,
-    TextRequest, Token,
+    TextRequest, Token, Unreplicated,
 };
 use osier_status::{CommandError, PassedOn, SyncEvent};
 
@@ -160,9 +160,8 @@ pub struct Commit {
     pub control: Vec<ControlRecord>,
     /// A trust list edit. The inner `None` distrusts the node.
     pub trust: Option<(NodeId, Option<(Rank, Role)>)>,
-    /// The first local entry that a replay node must keep because it has no known replica
-    /// (`STO-12`).
-    pub unreplicated: Option<(NodeId, Seq)>,
+    /// The local entries that a replay node must keep because they have no known replica (`STO-225`).
+    pub unreplicated: Option<Unreplicated>,
     pub pruning: Pruning,
     /// This node, if the commit may revoke its entries (`ENT-211`).
     pub spared: Option<NodeId>,

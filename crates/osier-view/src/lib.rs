@@ -11,7 +11,7 @@
 //! | `members` | which devices are one member's |
 //! | `offloaded` | what a store and a bucket exchange about offloaded entries |
 //! | `omitted` | what a replay or light node has left out |
-//! | `cache`, `screen`, `token` | what sessions have a store keep |
+//! | `cache`, `screen`, `token`, `unreplicated` | what sessions have a store keep |
 //! | `limit` | the bounds that both sides rely on |
 
 mod cache;
@@ -23,6 +23,7 @@ mod omitted;
 mod screen;
 mod summary;
 mod token;
+mod unreplicated;
 mod view;
 
 pub use cache::{CacheEdit, Demand, OwnBudget, QuarantineEdit, cache_coverage};
@@ -33,6 +34,7 @@ pub use omitted::{Omitted, Uncached};
 pub use screen::{ScreenEdit, ScreenPart};
 pub use summary::Summary;
 pub use token::Token;
+pub use unreplicated::Unreplicated;
 pub use view::{
     Hole, LogPage, Lsn, MissingText, Outline, OutlineAuthor, Revoked, Source, StorePoint, ValueRow,
     View, ViewError, range_item, tips_of,

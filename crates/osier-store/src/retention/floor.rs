@@ -3,8 +3,9 @@
 //! A floor is always the start of a millisecond. Entries within one are ordered by hash, so a floor
 //! between them would keep arbitrary pieces of each chain.
 
-use osier_core::{EntryHash, NodeId, OrderKey, Seq, Timestamp};
+use osier_core::{EntryHash, OrderKey, Timestamp};
 use osier_reconcile::Item as RangeItem;
+use osier_view::Unreplicated;
 
 use crate::{
     commit::topic_txn::TopicTxn,
@@ -19,15 +20,6 @@ pub const FUTURE_SLACK_MS: u64 = osier_core::limit::FUTURE_SLACK_MS;
 /// The oldest millisecond is kept whole if the ring stays within this multiple of its size, and
 /// otherwise pruned whole, so a burst cannot fill the disk.
 const NEWEST_STRETCH_MAX: u64 = 2;
-
-/// This node's entries that it must not prune yet. The engine limits them (`STO-225`).
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Unreplicated {
-    /// This node.
-    pub author: NodeId,
-    /// The first unreplicated seq.
-    pub from: Seq,
-}
 
 /// The floor that the topic's retention calls for, if any.
 pub(super) fn target(
@@ -81,12 +73,12 @@ fn by_count(topic: &mut TopicTxn<'_, '_>, entries: u64, now_ms: u64) -> Result<O
     }
 }
 
-/// The time of the oldest entry to spare, or `u64::MAX`. Ignores tips below the floor, which are
+/// The time of the oldest entry to spare, which may be the next one. Ignores tips below the floor, which are
 /// kept anyway.
 fn oldest_unreplicated(topic: &TopicTxn<'_, '_>, unreplicated: Unreplicated) -> Result<u64> {
     let no = topic.no;
     let tables = &*topic.tables;
-    let mut oldest_ms = u64::MAX;
+    let mut oldest_ms = unreplicated.next_date.as_millis();
     if let Some(head) = tables.head(no, &unreplicated.author)? {
         let chain = tables.chain(no, head.number, unreplicated.from.get()..=u64::MAX)?;
         for row in chain {

@@ -3,16 +3,16 @@
 use std::collections::BTreeSet;
 
 use osier_core::{
-    Coverage, Entry, EntryHash, Kind, OrderKey, Role, StoreId, Verified,
+    Coverage, Entry, EntryHash, Kind, OrderKey, Role, StoreId, Timestamp, Verified,
     limit::AUTHOR_TIPS_MAX,
     testing::{Chain, topic},
 };
-use osier_view::View;
+use osier_view::{Unreplicated, View};
 use proptest::prelude::*;
 
 use super::history::{chain, deal, honest, steps, write};
 use crate::{
-    Batch, FUTURE_SLACK_MS, InsertOutcome, Retention, Store, TopicRecord, Unreplicated,
+    Batch, FUTURE_SLACK_MS, InsertOutcome, Retention, Store, TopicRecord,
     schema::{ReadTables, key},
 };
 
@@ -191,15 +191,37 @@ fn the_floor_is_exact_and_only_the_tip_stays_below() {
     clean(&ring);
 }
 
+/// An entry and its author's later ones, with no limit for the next date.
+fn spared_from(first: &Verified<Entry>) -> Unreplicated {
+    Unreplicated {
+        author: first.signer(),
+        from: first.header().seq(),
+        next_date: Timestamp::from_millis(u64::MAX),
+    }
+}
+
+/// `STO-224`.
+#[test]
+fn the_floor_stays_below_the_next_own_entry() {
+    let others = chain(2, topic(), 60);
+    let store = ring(Retention::Newest { entries: 10 });
+    commit(&store, &others);
+    let next_date = others[20].header().time();
+    let own = Chain::new(1).at(next_date.as_millis()).next(b"unwritten");
+    let unreplicated = Unreplicated {
+        next_date,
+        ..spared_from(&own)
+    };
+    let now = others[59].header().time().as_millis();
+    store.prune(topic(), now, Some(unreplicated)).unwrap();
+    assert_eq!(floor(&store).unwrap().time, next_date);
+}
+
 /// `STO-225`: unreplicated entries and everything above them are kept, up to a limit.
 #[test]
 fn unreplicated_entries_are_kept() {
     let me = chain(1, topic(), 100);
-    let unreplicated = |from: usize| {
-        let author = me[0].signer();
-        let from = me[from].header().seq();
-        Some(Unreplicated { author, from })
-    };
+    let unreplicated = |from: usize| Some(spared_from(&me[from]));
     let now = me[99].header().time().as_millis();
     let store = ring(Retention::Newest { entries: 10 });
     commit(&store, &me);
@@ -219,8 +241,6 @@ fn unreplicated_entries_are_kept() {
 fn an_own_tip_below_the_floor_holds_nothing_back() {
     let store = ring(Retention::Newest { entries: 10 });
     let own = Chain::new(1).at(5).next(b"long ago");
-    let author = own.signer();
-    let from = own.header().seq();
     let others = chain(2, topic(), 60);
     commit(&store, std::slice::from_ref(&own));
     for part in others.chunks(30) {
@@ -231,8 +251,7 @@ fn an_own_tip_below_the_floor_holds_nothing_back() {
     let more = chain(3, topic(), 90);
     commit(&store, &more);
     let now = more[89].header().time().as_millis();
-    let unreplicated = Some(Unreplicated { author, from });
-    store.prune(topic(), now, unreplicated).unwrap();
+    store.prune(topic(), now, Some(spared_from(&own))).unwrap();
     assert!(held(&store, &more).len() <= 20);
     assert_eq!(held(&store, std::slice::from_ref(&own)).len(), 1);
     clean(&store);
@@ -244,10 +263,8 @@ fn all_unreplicated_entries_are_kept() {
     let me = chain(1, topic(), 4_500);
     let store = ring(Retention::Newest { entries: 10 });
     commit(&store, &me);
-    let author = me[0].signer();
-    let from = me[0].header().seq();
     let now = me[me.len() - 1].header().time().as_millis();
-    let unreplicated = Some(Unreplicated { author, from });
+    let unreplicated = Some(spared_from(&me[0]));
     store.prune(topic(), now, unreplicated).unwrap();
     assert_eq!(held(&store, &me).len(), me.len());
 }

@@ -100,6 +100,8 @@ pub(crate) struct Batch {
     pub(crate) origin: Origin,
     /// Its entries may be on disk from this time on.
     pub(super) issued: Timestamp,
+    /// How far it may raise a replay node's floor.
+    pub(super) floor_max: Option<Timestamp>,
     /// Each entry's place, for this node's tips and the dependencies of its later entries.
     pub(crate) links: Vec<ChainLink>,
     /// The greatest order key among the entries.
@@ -303,10 +305,20 @@ impl Commits {
         self.held.summary.set.count()
     }
 
-    pub(super) fn begin(&mut self, id: BatchId, batch: Batch, entries: &[Verified<Entry>]) {
-        let near = near_future(batch.issued);
+    /// How far the commits in flight may raise a replay node's floor.
+    pub(super) fn floor_max(&self) -> Option<Timestamp> {
+        let batches = self.batches.values();
+        batches.filter_map(|batch| batch.floor_max).max()
+    }
+
+    /// Takes the entries that are about to be committed.
+    pub(super) fn note_dates(&mut self, entries: &[Verified<Entry>], wall: Timestamp) {
+        let near = near_future(wall);
         let times = entries.iter().map(|entry| entry.order_key().time);
         self.recent = self.recent.max(times.filter(|time| *time <= near).max());
+    }
+
+    pub(super) fn begin(&mut self, id: BatchId, batch: Batch) {
         let earlier = self.batches.insert(id, Box::new(batch));
         assert!(earlier.is_none(), "a batch id is used once");
     }

@@ -51,6 +51,12 @@ fn stamp(base: &Base, wall: Timestamp) -> Timestamp {
     wall.max(floor).max(after.unwrap_or_default())
 }
 
+/// No entry is dated earlier, unless the clock is corrected.
+pub(super) fn earliest_date(base: &Base, cx: &Context<'_>) -> Timestamp {
+    let message_time = base.clock.message_time(&base.authority, cx);
+    stamp(base, cx.wall).min(stamp(base, message_time))
+}
+
 /// Lets held writes go on, or refuses them once waiting no longer helps.
 pub(super) fn advance_writes(base: &mut Base, completion: &mut Completion, cx: &mut Context<'_>) {
     if !base.own.has_waiting() {
@@ -143,8 +149,11 @@ pub(super) fn write_own(base: &mut Base, history: &mut History, cx: &mut Context
     if history.holds_writes() || base.authority.is_frozen(cx.me) {
         return;
     }
-    let of_records = stamp(base, cx.wall);
-    let of_messages = stamp(base, base.clock.message_time(&base.authority, cx));
+    // The store would reject an entry below a floor that it has yet to report (`STO-224`).
+    let floor_max = base.commits.floor_max().unwrap_or_default();
+    let message_time = base.clock.message_time(&base.authority, cx);
+    let of_records = stamp(base, cx.wall).max(floor_max);
+    let of_messages = stamp(base, message_time).max(floor_max);
     let date = |kind| {
         if is_dated_in_order(kind) {
             of_messages

@@ -4,7 +4,7 @@ use osier_core::{Role, testing::Chain};
 use osier_session::Lsn;
 use osier_sim::{MS, NodeSpec, SEC, World};
 
-use super::support::{entries, joined_through, no_violation, reaches, world};
+use super::support::{entries, joined_through, no_violation, reaches, tuned, world};
 
 fn write(world: &mut World, node: usize, times: usize) {
     for _ in 0..times {
@@ -32,6 +32,27 @@ fn a_replay_node_keeps_its_own_entries_until_an_archive_has_them() {
     assert_eq!(entries(&world, 0), 62);
     let kept = entries(&world, 1);
     assert!(kept <= 12, "{kept} entries in a replay node of 6");
+}
+
+/// `STO-224`: the node dates by the archive's clock, and its store is full of what it has dated by its own.
+#[test]
+fn a_write_is_not_dated_below_a_floor_that_is_about_to_rise() {
+    for delay_ms in (0..100).step_by(10) {
+        let mut fast = NodeSpec::replay(6).trusting(0, 10, Role::Archive);
+        fast.wall_off_ms = 3_600_000;
+        let mut world = tuned(vec![NodeSpec::archive(), fast], |knobs| knobs.disk_ms = 50);
+        world.start(1);
+        write(&mut world, 1, 10);
+        world.start(0);
+        reaches(&mut world, 0, 20, 60 * SEC);
+        world.run_for(120 * SEC);
+
+        world.publish(0, 0, 1);
+        world.run_for(delay_ms * MS);
+        world.publish(1, 0, 2);
+        reaches(&mut world, 0, 23, 60 * SEC);
+        no_violation(&world);
+    }
 }
 
 /// A copy on another replay node does not count as replicated.

@@ -139,10 +139,13 @@ impl History {
             Origin::Own(..) => BTreeSet::new(),
             _ => base.live.among(&entries, cx.wall),
         };
+        base.commits.note_dates(&entries, cx.wall);
+        let unreplicated = self.unreplicated(base, cx);
         let pending = Batch {
             live,
             origin,
             issued: cx.wall,
+            floor_max: unreplicated.map(|own| own.next_date),
             links: entries
                 .iter()
                 .map(|entry| ChainLink {
@@ -157,7 +160,7 @@ impl History {
             ledger,
             screening,
         };
-        base.commits.begin(batch, pending, &entries);
+        base.commits.begin(batch, pending);
         cx.push(Output::Commit(Commit {
             batch,
             topic: base.id(),
@@ -166,7 +169,7 @@ impl History {
             token,
             control,
             trust,
-            unreplicated: self.unreplicated(base),
+            unreplicated,
             pruning,
             cache,
             notes,

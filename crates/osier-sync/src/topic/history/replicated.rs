@@ -3,20 +3,25 @@
 //! An entry stays until a trusted archive has it. In a topic without archives, any node that never
 //! prunes will do. Neither gossip nor another replay node is proof of a replica.
 
-use osier_core::{NodeId, Role, Seq};
-use osier_session::Keep;
+use osier_core::{Role, Seq};
+use osier_session::{Keep, Unreplicated};
 
 use crate::{
+    context::Context,
     limit::{OUTBOX_ENTRIES_MAX, UNREPLICATED_EXTRA_MAX},
-    topic::{base::Base, history::History, peers::peer::Peer},
+    topic::{base::Base, history::History, peers::peer::Peer, writer::earliest_date},
 };
 
 impl History {
-    /// The first local entry that must not be pruned. `None` if any may be.
-    pub(super) fn unreplicated(&self, base: &Base) -> Option<(NodeId, Seq)> {
+    /// The local entries that must not be pruned. `None` if any may be.
+    pub(super) fn unreplicated(&self, base: &Base, cx: &Context<'_>) -> Option<Unreplicated> {
         let is_spared = base.role() == Role::Replay
             && (excess_entries(base) <= UNREPLICATED_EXTRA_MAX || base.awaits_archive());
-        is_spared.then(|| (base.me, self.outbox_start(base)))
+        is_spared.then(|| Unreplicated {
+            author: base.me,
+            from: self.outbox_start(base),
+            next_date: earliest_date(base, cx),
+        })
     }
 
     /// Whether this is a replay node with local entries that still need a replica.
