@@ -49,8 +49,8 @@ struct Knowledge {
     knows_departure: bool,
     /// When it last met an archive that it knew to have left.
     returned: Option<Time>,
-    /// When the archive's disk was last replaced while the observer was watching it, or before its operator gave it up.
-    saw_replacement: Option<Time>,
+    /// When the archive's disk was last replaced, if the observer was watching it, its operator gave it up, or it has been told so.
+    known_replacement: Option<Time>,
     /// When the archive signed the latest checkpoint that the observer has got.
     last_heard: Time,
 }
@@ -94,15 +94,16 @@ impl Departures {
     pub(crate) fn told_of_disk(&mut self, observer: Observer, archive: NodeIndex, replaced: Time) {
         let knowledge = self.knowledge.entry((observer, archive)).or_default();
         knowledge.knows_departure |= knowledge.last_heard < replaced;
+        knowledge.known_replacement = knowledge.known_replacement.max(Some(replaced));
     }
 
-    /// The archives whose disks `observer` has seen go away, and when. It may never have lost the link.
-    pub(crate) fn replacements_seen_by(&self, observer: Observer) -> Vec<(NodeIndex, Time)> {
+    /// The archives whose disks `observer` has seen go away or was told of, and when. It may never have lost the link.
+    pub(crate) fn replacements_known_to(&self, observer: Observer) -> Vec<(NodeIndex, Time)> {
         let all = self
             .knowledge
             .range((observer, 0)..=(observer, NodeIndex::MAX));
         let seen = all
-            .filter_map(|((_, archive), knowledge)| Some((*archive, knowledge.saw_replacement?)));
+            .filter_map(|((_, archive), knowledge)| Some((*archive, knowledge.known_replacement?)));
         seen.collect()
     }
 
@@ -156,7 +157,7 @@ impl Departures {
         let mut unknown_to = Vec::new();
         for ((observer, archive), knowledge) in &mut self.knowledge {
             if *archive == node && knowledge.is_watching {
-                knowledge.saw_replacement = Some(now);
+                knowledge.known_replacement = Some(now);
             }
             if *archive == node && knowledge.last_heard < in_use_since {
                 unknown_to.push(*observer);
@@ -202,7 +203,7 @@ impl Departures {
             self.knowledge
                 .entry((observer, disk.node))
                 .or_default()
-                .saw_replacement = Some(disk.at);
+                .known_replacement = Some(disk.at);
         }
     }
 
@@ -250,8 +251,8 @@ mod tests {
         let [witness, absent, informed] = [0, 2, 3].map(|node| (node, topic()));
         departures.met(witness, 1, 10);
         departures.disk_replaced(1, 20, &[0], Vec::new());
-        assert_eq!(departures.replacements_seen_by(witness), [(1, 20)]);
-        assert!(departures.replacements_seen_by(absent).is_empty());
+        assert_eq!(departures.replacements_known_to(witness), [(1, 20)]);
+        assert!(departures.replacements_known_to(absent).is_empty());
 
         departures.heard(absent, 1, 15);
         departures.heard(informed, 1, 25);
@@ -260,6 +261,7 @@ mod tests {
         }
         assert_eq!(departures.known_to(absent), [1]);
         assert!(departures.known_to(informed).is_empty());
+        assert_eq!(departures.replacements_known_to(informed), [(1, 20)]);
     }
 
     #[test]

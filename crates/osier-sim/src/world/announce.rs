@@ -306,7 +306,10 @@ impl World {
             topic,
             entries: self.checks.held_upto(signer, topic, upto).collect(),
             departed: self.checks.departures.known_to((signer, topic)),
-            replaced: self.checks.departures.replacements_seen_by((signer, topic)),
+            replaced: self
+                .checks
+                .departures
+                .replacements_known_to((signer, topic)),
             signed_at: self.now,
         };
         let entries = self.announcements.entries.entry(topic).or_default();
