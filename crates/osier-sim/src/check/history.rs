@@ -91,12 +91,12 @@ impl History {
 
     /// The latest time for which other nodes must know the archive's content.
     fn known_until(&self, now: Time, uptimes: &[(Time, Option<Time>)]) -> Time {
+        let healthy_until = self.unreliable_since.unwrap_or(now);
         let seen = |(start, end): &(Time, Option<Time>)| {
-            let end = end.unwrap_or(now);
-            (end - start >= KNOWN_AFTER).then(|| end - KNOWN_AFTER)
+            let end = end.unwrap_or(now).min(healthy_until);
+            (end >= start + KNOWN_AFTER).then(|| end - KNOWN_AFTER)
         };
-        let known = uptimes.iter().rev().find_map(seen).unwrap_or(0);
-        known.min(self.unreliable_since.unwrap_or(Time::MAX))
+        uptimes.iter().rev().find_map(seen).unwrap_or(0)
     }
 
     /// An archive's log length just before `time`.
