@@ -494,6 +494,17 @@ impl Space {
         self.run_sequels(sequels, &mut sx.cx);
     }
 
+    /// The answer to a submission is its record. A peer that cannot get it would wait in vain, so it must dial again (`CLO-5`).
+    fn close_if_unanswerable(&mut self, to: Submitter, cx: &mut Context<'_>) {
+        if let (Some(key), Some(log)) = (to.stream, self.base.log())
+            && let Some(stream) = self.base.streams.get(key)
+            && stream.must_prove_link_again(log)
+        {
+            self.dials
+                .close_stream(&mut self.base, &self.commands, key, cx);
+        }
+    }
+
     /// A refusal goes after the records that explain it.
     fn run_sequels(&mut self, sequels: Vec<Sequel>, cx: &mut Context<'_>) {
         let mut refusals = Vec::new();
@@ -503,7 +514,7 @@ impl Space {
                 Sequel::Position(key, position, link) => {
                     self.intake().on_position(key, position, link, cx);
                 }
-                Sequel::Answer(_, Ok(())) => {}
+                Sequel::Answer(to, Ok(())) => self.close_if_unanswerable(to, cx),
                 Sequel::Answer(to, Err(refusal)) => refusals.push((to, refusal)),
                 Sequel::Refused(from, refusal) => {
                     self.commands.on_refused(&self.base, from, &refusal, cx);

@@ -168,6 +168,13 @@ impl Stream {
             && self.link.is_some_and(is_closed)
     }
 
+    /// Whether the peer needs a new stream to get the latest record, because its link does not count in this one.
+    pub(super) fn must_prove_link_again(&self, log: &Log) -> bool {
+        self.enrolment == Enrolment::Removed
+            && self.link.is_some()
+            && log.records_for(Recipient::Node(self.peer)).len() < log.records().len()
+    }
+
     pub(super) const fn note_message(&mut self, now: Instant) {
         self.heard = now;
     }

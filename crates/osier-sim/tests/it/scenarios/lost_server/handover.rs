@@ -162,3 +162,19 @@ fn a_move_that_is_interrupted_drops_no_later_change() {
         "the faults span the moment of the move"
     );
 }
+
+/// `CLO-5`: the server learns of the removal in the stream that brings the term.
+#[test]
+fn a_removed_device_with_the_recovery_link_replaces_a_server_that_still_lists_it() {
+    let mut world = club(NodeSpec::peer());
+    bring_back(&mut world, SPARE);
+    world.change_roster(SERVER, Change::KeepDevices([world.node_id(SERVER)].into()));
+    world.run_for(120 * SEC);
+    world.stop(AUTHOR);
+    world.stop(WITNESS);
+    world.stop(SERVER);
+    world.roll_back(SERVER);
+    world.start(SERVER);
+    assert!(world.replace_server(SPARE, SERVER));
+    no_violation(&world);
+}
