@@ -14,6 +14,7 @@ mod commits;
 mod comparisons;
 pub(crate) mod compat;
 pub(crate) mod completion;
+mod dating;
 mod evaluation;
 mod following;
 mod gossip;

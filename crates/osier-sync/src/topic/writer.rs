@@ -3,7 +3,7 @@
 //! It has no state of its own. A write is answered once: when it is durable, or when it is refused.
 
 use bytes::Bytes;
-use osier_core::{Coverage, Entry, EntryHash, Kind, Retraction, Role, Timestamp, Verified};
+use osier_core::{Entry, EntryHash, Kind, Retraction, Verified};
 use osier_session::{Gossip, Notice, limit::EPHEMERAL_BYTES_MAX};
 use osier_status::{CommandError, NotGranted, NotGrantedBecause, PassedOn, TopicPhase};
 
@@ -16,46 +16,11 @@ use crate::{
     own_chain::{Write, WriteDate},
     schedule::TopicTimer,
     topic::{
-        authority::roster::RosterAuthority,
-        base::Base,
-        commits::{Origin, near_future},
-        completion::Completion,
-        gossip,
-        history::History,
-        links::redial,
-        message_clock::is_dated_in_order,
-        sessions::follow,
+        authority::roster::RosterAuthority, base::Base, commits::Origin, completion::Completion,
+        dating, gossip, history::History, links::redial, sessions::follow,
         subscribers::Subscribers,
     },
 };
-
-/// The timestamp for local entries, normally `wall` (`STO-12`). A replay node with a slow clock
-/// would prune its own writes at once, so it stamps them above its floor and its newest entry.
-fn stamp(base: &Base, wall: Timestamp) -> Timestamp {
-    let floor = match base.commits.held().summary.coverage {
-        // A cache keeps its writes below its floor, which may lie in the future. Until its first refresh,
-        // a light node's store keeps any floor that it has from its time as a replay node.
-        _ if is_stored_as_cache(base) || base.mode.light().is_some() && base.commits.is_whole() => {
-            return wall;
-        }
-        Coverage::From { floor } => floor.time,
-        Coverage::Complete if base.role() == Role::Replay => Timestamp::default(),
-        Coverage::Complete => return wall,
-    };
-    let near = base
-        .commits
-        .recent()
-        .filter(|recent| *recent <= near_future(wall));
-    // The floor can rise to one millisecond past the newest entry.
-    let after = near.map(|recent| Timestamp::from_millis(recent.as_millis().saturating_add(1)));
-    wall.max(floor).max(after.unwrap_or_default())
-}
-
-/// No entry is dated earlier, unless the clock is corrected.
-pub(super) fn earliest_date(base: &Base, cx: &Context<'_>) -> Timestamp {
-    let message_time = base.clock.message_time(&base.authority, cx);
-    stamp(base, cx.wall).min(stamp(base, message_time))
-}
 
 /// Lets held writes go on, or refuses them once waiting no longer helps.
 pub(super) fn advance_writes(base: &mut Base, completion: &mut Completion, cx: &mut Context<'_>) {
@@ -83,12 +48,6 @@ pub(super) fn refuse_held_writes(base: &mut Base, history: &History, cx: &mut Co
     for command in base.own.refuse_waiting() {
         cx.reply(command, Err(CommandError::Recovering));
     }
-}
-
-fn is_stored_as_cache(base: &Base) -> bool {
-    base.mode
-        .light()
-        .is_some_and(|light| light.cache.is_stored())
 }
 
 pub(super) fn publish(
@@ -149,18 +108,7 @@ pub(super) fn write_own(base: &mut Base, history: &mut History, cx: &mut Context
     if history.holds_writes() || base.authority.is_frozen(cx.me) {
         return;
     }
-    // The store would reject an entry below a floor that it has yet to report (`STO-224`).
-    let floor_max = base.commits.floor_max().unwrap_or_default();
-    let message_time = base.clock.message_time(&base.authority, cx);
-    let of_records = stamp(base, cx.wall).max(floor_max);
-    let of_messages = stamp(base, message_time).max(floor_max);
-    let date = |kind| {
-        if is_dated_in_order(kind) {
-            of_messages
-        } else {
-            of_records
-        }
-    };
+    let date = dating::dates(base, cx);
     let written = base.own.next_commit(cx.secret, date);
     for (command, error) in written.refused {
         cx.reply(command, Err(error));

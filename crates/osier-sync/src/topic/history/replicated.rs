@@ -9,7 +9,7 @@ use osier_session::{Keep, Unreplicated};
 use crate::{
     context::Context,
     limit::{OUTBOX_ENTRIES_MAX, UNREPLICATED_EXTRA_MAX},
-    topic::{base::Base, history::History, peers::peer::Peer, writer::earliest_date},
+    topic::{base::Base, dating::earliest_date, history::History, peers::peer::Peer},
 };
 
 impl History {
