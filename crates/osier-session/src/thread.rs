@@ -195,8 +195,9 @@ fn stored_reply(view: &dyn View, hash: EntryHash) -> Result<Option<Stray>, ViewE
 
 /// The hash of the second item, if the entry lacks the bytes of two.
 fn erased_parent(view: &dyn View, hash: &EntryHash) -> Result<Option<ItemHash>, ViewError> {
-    let absent = view.dropped_items(hash)? + view.missing_items(hash)?.len();
-    if absent != usize::from(Thread::ITEMS) {
+    // An item that its sender has dropped counts as both.
+    let counts = [view.dropped_items(hash)?, view.missing_items(hash)?.len()];
+    if !counts.contains(&usize::from(Thread::ITEMS)) {
         return Ok(None);
     }
     let Some(LogRow::Local(entry)) = view.row(hash)? else {
