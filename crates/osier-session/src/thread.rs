@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use osier_core::{EntryHash, EntryHeader, Item, ItemHash, NodeId, OrderKey, Seq, SetSum, Thread};
-use osier_view::{LogRow, Lsn, Mark, OutlineAuthor, View, ViewError, tips_of};
+use osier_core::{EntryHash, EntryHeader, ItemHash, NodeId, OrderKey, Seq, SetSum, Thread};
+use osier_view::{LogRow, Lsn, Mark, Outline, OutlineAuthor, View, ViewError, tips_of};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -97,9 +97,10 @@ impl<'a> Threads<'a> {
     }
 
     fn strays_of(&self, thread: Thread) -> impl Iterator<Item = &Stray> {
-        let parent = thread.item_hash();
+        // A window asks this for each of its messages, and there are hardly ever strays.
+        let parent = (!self.strays.is_empty()).then(|| thread.item_hash());
         let strays = self.strays.iter();
-        strays.filter(move |stray| stray.parent == parent)
+        strays.filter(move |stray| Some(stray.parent) == parent)
     }
 
     /// Reads no text, and never waits for a bucket.
@@ -113,8 +114,7 @@ impl<'a> Threads<'a> {
             let Some(position) = view.place(&hash)? else {
                 continue;
             };
-            let before = Lsn::new(position.get().saturating_sub(1));
-            let Some(outline) = view.outlines(before, 1)?.pop() else {
+            let Some(outline) = outline_at(view, position)? else {
                 continue;
             };
             let (fits, is_readable) = match outline.author {
@@ -177,40 +177,33 @@ fn stored_reply(view: &dyn View, hash: EntryHash) -> Result<Option<Stray>, ViewE
     let Some(position) = view.place(&hash)? else {
         return Ok(None);
     };
-    let item = view.small_item(position, Thread::ITEM, Thread::ITEM_BYTES)?;
-    let parent = match &item {
-        Some(item) => Thread::parse(item).map(Thread::item_hash),
-        None => erased_parent(view, &hash)?,
+    let parent = match view.small_item(position, Thread::ITEM, Thread::ITEM_BYTES)? {
+        Some(item) => Thread::parse(&item).map(Thread::item_hash),
+        None => view.absent_item(position, Thread::ITEM)?,
     };
     let Some(parent) = parent else {
         return Ok(None);
     };
-    let header = view.header(&hash)?.filter(Thread::fits);
-    Ok(header.map(|header| Stray {
+    let Some(header) = view.header(&hash)?.filter(Thread::fits) else {
+        return Ok(None);
+    };
+    Ok(outline_at(view, position)?.map(|outline| Stray {
         parent,
         mark: Mark::of_header(hash, &header),
-        is_readable: item.is_some(),
+        is_readable: outline.is_readable,
     }))
 }
 
-/// The hash of the second item, if the entry lacks the bytes of two.
-fn erased_parent(view: &dyn View, hash: &EntryHash) -> Result<Option<ItemHash>, ViewError> {
-    // An item that its sender has dropped counts as both.
-    let counts = [view.dropped_items(hash)?, view.missing_items(hash)?.len()];
-    if !counts.contains(&usize::from(Thread::ITEMS)) {
-        return Ok(None);
-    }
-    let Some(LogRow::Local(entry)) = view.row(hash)? else {
-        return Ok(None);
-    };
-    Ok(entry.items().get(usize::from(Thread::ITEM)).map(Item::hash))
+fn outline_at(view: &dyn View, position: Lsn) -> Result<Option<Outline>, ViewError> {
+    let before = Lsn::new(position.get().saturating_sub(1));
+    Ok(view.outlines(before, 1)?.pop())
 }
 
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
     use osier_core::{
-        Entry, Kind, Retraction, Verified,
+        DropReason, Entry, Kind, Retraction, SignedEntry, Verified,
         testing::{Chain, secret, topic},
     };
     use osier_view::Source;
@@ -263,6 +256,18 @@ mod tests {
         let replies = |of: &Entry| threads.replies(Thread(of.hash()), None).unwrap();
         assert_eq!(replies(&parent), [(Mark::of(&reply), false)].into());
         assert_eq!(replies(&reply), [].into());
+    }
+
+    /// `THR-3`.
+    #[test]
+    fn a_reply_without_its_second_item_counts_with_or_without_its_pointer() {
+        let parent = Chain::new(1).next(b"question");
+        let [pointer, reply] = Chain::new(2).reply(&parent, "one");
+        let wire = reply.to_wire_without(&[(Thread::ITEM, DropReason::Deleted)].into());
+        let reply = SignedEntry::parse(wire).unwrap().trust_stored();
+        let with_pointer = count(&parent, &[pointer, reply.clone()]);
+        assert_eq!(with_pointer.count, 1);
+        assert_eq!(count(&parent, &[reply]), with_pointer);
     }
 
     /// `THR-3`.

@@ -30,8 +30,8 @@ use std::ops::{Bound, RangeBounds};
 
 use bytes::Bytes;
 use osier_core::{
-    Entry, EntryHash, EntryHeader, Item, Kind, SignedEntry, Verified, WireEntry, decode_canonical,
-    limit,
+    Entry, EntryHash, EntryHeader, Item, ItemHash, Kind, SignedEntry, Verified, WireEntry,
+    decode_canonical, limit,
 };
 use osier_view::{LogRow, Lsn, Outline, OutlineAuthor, RowPage};
 use redb::Table;
@@ -250,6 +250,15 @@ pub(crate) fn absent_items(mut row: &[u8]) -> Vec<u16> {
     let items = std::iter::from_fn(|| next_item(&mut row)).zip(0..u16::MAX);
     let absent = items.filter(|(item, _)| matches!(item, StoredItem::Absent(_)));
     absent.map(|(_, number)| number).collect()
+}
+
+/// The hash of an item that a row lacks. A stub or a damaged row yields none.
+pub(crate) fn absent_item(mut row: &[u8], number: u16) -> Option<ItemHash> {
+    preamble(&mut row)?;
+    match std::iter::from_fn(|| next_item(&mut row)).nth(number.into())? {
+        StoredItem::Absent(item) => Some(item.hash()),
+        StoredItem::Inline(_) | StoredItem::External(_) => None,
+    }
 }
 
 /// The kind of the entry in a row. A stub or a damaged row has none.

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use osier_core::{
-    Cut, Entry, EntryHash, EntryHeader, ForkProof, Head, NodeId, OrderKey, Seq, SubjectId, TopicId,
-    WireEntry,
+    Cut, Entry, EntryHash, EntryHeader, ForkProof, Head, ItemHash, NodeId, OrderKey, Seq,
+    SubjectId, TopicId, WireEntry,
 };
 use osier_reconcile::{Item, Storage};
 use osier_view::{
@@ -157,6 +157,13 @@ impl View for Snapshot {
         };
         view("reading an item", || {
             log::small_item(&self.tables.log, &self.tables.body, location, bytes_max)
+        })
+    }
+
+    fn absent_item(&self, position: Lsn, number: u16) -> Result<Option<ItemHash>, ViewError> {
+        view("reading an item", || {
+            let row = self.tables.log.get(&key::log(self.no, position))?;
+            Ok(row.and_then(|row| log::absent_item(row.value(), number)))
         })
     }
 

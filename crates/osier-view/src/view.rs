@@ -1,8 +1,8 @@
 //! The read-only store interface that sessions use.
 
 use osier_core::{
-    Cut, Entry, EntryHash, EntryHeader, Head, NodeId, OrderKey, Seq, SignedEntry, Slot, StoreId,
-    SubjectId, Timestamp, TopicId, WireEntry,
+    Cut, Entry, EntryHash, EntryHeader, Head, ItemHash, NodeId, OrderKey, Seq, SignedEntry, Slot,
+    StoreId, SubjectId, Timestamp, TopicId, WireEntry,
 };
 use osier_reconcile::{Item, Storage};
 use serde::{Deserialize, Serialize};
@@ -149,6 +149,9 @@ pub trait View: Send {
         number: u16,
         bytes_max: usize,
     ) -> Result<Option<Vec<u8>>, ViewError>;
+
+    /// The hash of one item of the entry at a position, if the entry is on disk without that item's bytes. Reads no item.
+    fn absent_item(&self, position: Lsn, number: u16) -> Result<Option<ItemHash>, ViewError>;
 
     /// Reads the log from `after`, within both limits. The first entry may exceed `bytes_max`.
     fn log(&self, after: Lsn, entries_max: usize, bytes_max: usize) -> Result<LogPage, ViewError>;

@@ -11,8 +11,8 @@ use std::{
 };
 
 use osier_core::{
-    Coverage, DropReason, Entry, EntryHash, Head, Item as EntryItem, Label, NodeId, OrderKey, Seq,
-    SignedEntry, StateHash, StoreId, SubjectId, TopicId, Verified, WireEntry,
+    Coverage, DropReason, Entry, EntryHash, Head, Item as EntryItem, ItemHash, Label, NodeId,
+    OrderKey, Seq, SignedEntry, StateHash, StoreId, SubjectId, TopicId, Verified, WireEntry,
     limit::AUTHOR_TIPS_MAX,
 };
 use osier_reconcile::{Bound, Item, Storage, VectorStorage};
@@ -345,6 +345,13 @@ impl View for MemoryView {
         let bytes = entry.and_then(|entry| entry.items().get(usize::from(number))?.bytes());
         let small = bytes.filter(|bytes| bytes.len() <= bytes_max);
         Ok(small.map(|bytes| bytes.to_vec()))
+    }
+
+    fn absent_item(&self, position: Lsn, number: u16) -> Result<Option<ItemHash>, ViewError> {
+        let entry = self.log.entries.get(&position);
+        let item = entry.and_then(|entry| entry.items().get(usize::from(number)));
+        let absent = item.filter(|item| item.bytes().is_none());
+        Ok(absent.map(osier_core::Item::hash))
     }
 
     fn log(&self, after: Lsn, entries_max: usize, bytes_max: usize) -> Result<LogPage, ViewError> {

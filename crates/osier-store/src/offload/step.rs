@@ -5,7 +5,7 @@
 
 use std::{ops::Bound, sync::Arc};
 
-use osier_core::{Entry, Item, Kind, OrderKey, TopicId, Verified};
+use osier_core::{Entry, Item, Kind, OrderKey, Thread, TopicId, Verified};
 use osier_view::{Copies, LogRow, Lsn};
 
 use super::{DOING, flag, forget, retention, stub::Stub, sweep::Sweep};
@@ -143,7 +143,10 @@ impl Store {
                 let entry = log::trusted(entry)?;
                 bytes += entry.size();
                 // Commits evict tips below a floor, and must not need the bucket for that.
-                if Some(entry.order_key()) >= floor && !self.pins(&entry) {
+                if Some(entry.order_key()) >= floor
+                    && !self.pins(&entry)
+                    && !may_be_reply_without_pointer(tables, no, &entry)?
+                {
                     step.wanted.push((lsn, entry.order_key()));
                 }
             }
@@ -229,6 +232,14 @@ impl Store {
             }
             Ok(())
         })
+    }
+}
+
+/// Only its own items lead to such a reply (`THR-3`), and a stub has none.
+fn may_be_reply_without_pointer(tables: &ReadTables, no: TopicNo, entry: &Entry) -> Result<bool> {
+    match entry.header().prev() {
+        Some(prev) if Thread::fits(entry.header()) => Ok(tables.find(no, &prev)?.is_none()),
+        _ => Ok(false),
     }
 }
 

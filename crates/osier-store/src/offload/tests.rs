@@ -96,6 +96,22 @@ fn entries_leave_the_disk_only_if_the_bucket_returns_them() {
     assert_clean(&store);
 }
 
+/// TIE-1, THR-3
+#[test]
+fn a_reply_whose_pointer_is_missing_stays_on_disk() {
+    let history = history();
+    let [pointer, reply] = Chain::new(2).reply(&history[0], "with its pointer");
+    let [_, stray] = Chain::new(3).reply(&history[0], "without");
+    let entries = [&[pointer, reply.clone(), stray.clone()], &history[..]].concat();
+    let store = replay_store(Writing::Open, &entries);
+    MemoryBucket::of(&store).fill(&entries);
+    while store.offload_step(topic()).unwrap() {}
+    let view = store.snapshot(topic()).unwrap();
+    let is_local = |entry: &Entry| matches!(view.row(&entry.hash()), Ok(Some(LogRow::Local(_))));
+    assert!(is_local(&stray));
+    assert!(!is_local(&reply));
+}
+
 /// TIE-201
 #[test]
 fn a_stub_has_the_specified_bytes() {
