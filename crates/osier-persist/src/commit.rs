@@ -125,6 +125,7 @@ impl Committer {
             missed,
             is_chain_partial: topic.is_chain_partial.clone(),
             missing_text: topic.missing_text,
+            is_pruning: self.pruning.contains_key(&commit.topic),
         }]
     }
 
@@ -200,6 +201,7 @@ impl Committer {
                 last: step.last,
                 holes: step.holes,
                 missing_text: step.missing_text,
+                is_pruning: has_more,
             }),
             Err(error) => {
                 tracing::warn!(?topic, %error, "cannot prune");

@@ -369,6 +369,7 @@ mod tests {
                 last: Lsn::START,
                 holes: self.steps,
                 missing_text: osier_session::MissingText::default(),
+                is_pruning: self.steps > 0,
             })
         }
     }

@@ -200,6 +200,7 @@ impl Storage {
             last.summary = pruned.summary;
             last.holes = pruned.holes;
             last.missing_text = Some(pruned.missing_text);
+            last.is_pruning = pruned.is_pruning;
         }
         if self.bucket.is_some() && self.store.take_retraction_flag() {
             // It fails only in the write that a crash interrupts.

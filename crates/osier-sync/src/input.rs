@@ -375,6 +375,8 @@ pub struct TopicReport {
     pub is_chain_partial: BTreeMap<NodeId, bool>,
     /// `None` if it cannot have changed.
     pub missing_text: Option<MissingText>,
+    /// Whether a prune goes on, with a [`PruneReport`] for each step.
+    pub is_pruning: bool,
 }
 
 /// A replay node's state after pruning.
@@ -386,6 +388,8 @@ pub struct PruneReport {
     pub last: Lsn,
     pub holes: u64,
     pub missing_text: MissingText,
+    /// Whether more steps follow.
+    pub is_pruning: bool,
 }
 
 /// A failed commit. None of it was acknowledged.

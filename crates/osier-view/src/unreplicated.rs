@@ -7,8 +7,8 @@ use osier_core::{NodeId, Seq, Timestamp};
 pub struct Unreplicated {
     /// This node.
     pub author: NodeId,
-    /// The first unreplicated seq.
-    pub from: Seq,
+    /// The first unreplicated seq. `None` if all that it has written may be pruned.
+    pub from: Option<Seq>,
     /// The earliest date of an entry that it signs before it learns of the new floor (`STO-224`).
-    pub next_date: Timestamp,
+    pub floor_max: Timestamp,
 }

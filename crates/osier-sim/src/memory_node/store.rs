@@ -43,5 +43,6 @@ pub(super) fn write(source: &MemorySource, commit: &Commit) -> TopicReport {
         missed: false,
         is_chain_partial: BTreeMap::new(),
         missing_text: None,
+        is_pruning: false,
     }
 }

@@ -78,9 +78,11 @@ fn by_count(topic: &mut TopicTxn<'_, '_>, entries: u64, now_ms: u64) -> Result<O
 fn oldest_unreplicated(topic: &TopicTxn<'_, '_>, unreplicated: Unreplicated) -> Result<u64> {
     let no = topic.no;
     let tables = &*topic.tables;
-    let mut oldest_ms = unreplicated.next_date.as_millis();
-    if let Some(head) = tables.head(no, &unreplicated.author)? {
-        let chain = tables.chain(no, head.number, unreplicated.from.get()..=u64::MAX)?;
+    let mut oldest_ms = unreplicated.floor_max.as_millis();
+    if let Some(from) = unreplicated.from
+        && let Some(head) = tables.head(no, &unreplicated.author)?
+    {
+        let chain = tables.chain(no, head.number, from.get()..=u64::MAX)?;
         for row in chain {
             let key = tables.order_key_at(no, row?.1)?;
             if Some(key) >= topic.stats.floor {

@@ -195,8 +195,8 @@ fn the_floor_is_exact_and_only_the_tip_stays_below() {
 fn spared_from(first: &Verified<Entry>) -> Unreplicated {
     Unreplicated {
         author: first.signer(),
-        from: first.header().seq(),
-        next_date: Timestamp::from_millis(u64::MAX),
+        from: Some(first.header().seq()),
+        floor_max: Timestamp::from_millis(u64::MAX),
     }
 }
 
@@ -206,15 +206,15 @@ fn the_floor_stays_below_the_next_own_entry() {
     let others = chain(2, topic(), 60);
     let store = ring(Retention::Newest { entries: 10 });
     commit(&store, &others);
-    let next_date = others[20].header().time();
-    let own = Chain::new(1).at(next_date.as_millis()).next(b"unwritten");
+    let floor_max = others[20].header().time();
     let unreplicated = Unreplicated {
-        next_date,
-        ..spared_from(&own)
+        author: Chain::new(1).next(b"unwritten").signer(),
+        from: None,
+        floor_max,
     };
     let now = others[59].header().time().as_millis();
     store.prune(topic(), now, Some(unreplicated)).unwrap();
-    assert_eq!(floor(&store).unwrap().time, next_date);
+    assert_eq!(floor(&store).unwrap().time, floor_max);
 }
 
 /// `STO-225`: unreplicated entries and everything above them are kept, up to a limit.

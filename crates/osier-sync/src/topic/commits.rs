@@ -35,6 +35,8 @@ pub(crate) struct Commits {
     newest: Option<OrderKey>,
     /// The latest timestamp committed, ignoring those that were in the future on arrival.
     recent: Option<Timestamp>,
+    /// How far a prune that goes on after its commit may raise the floor.
+    pruning_until: Option<Timestamp>,
     forks: Forks,
     /// Whether any chain has forked. `forks` follows a commit only after a while.
     has_forks: bool,
@@ -196,6 +198,7 @@ impl Commits {
             tips: OwnTips::new(&setup.heads, setup.point.last),
             newest: setup.newest,
             recent: setup.newest.map(|newest| newest.time),
+            pruning_until: None,
             forks: setup.forks.clone(),
             has_forks: !setup.forks.shown.is_empty(),
             is_unreadable: false,
@@ -305,10 +308,15 @@ impl Commits {
         self.held.summary.set.count()
     }
 
-    /// How far the commits in flight may raise a replay node's floor.
+    /// How far a replay node's floor may rise before the store reports it.
     pub(super) fn floor_max(&self) -> Option<Timestamp> {
         let batches = self.batches.values();
-        batches.filter_map(|batch| batch.floor_max).max()
+        let in_flight = batches.filter_map(|batch| batch.floor_max).max();
+        in_flight.max(self.pruning_until)
+    }
+
+    pub(super) const fn end_prune(&mut self) {
+        self.pruning_until = None;
     }
 
     /// Takes the entries that are about to be committed.
@@ -332,6 +340,7 @@ impl Commits {
         assert!(report.last >= self.held.last, "the log only grows");
         self.held.last = report.last;
         self.newest = self.newest.max(batch.newest);
+        self.pruning_until = batch.floor_max.filter(|_| report.is_pruning);
         self.has_forks |= !report.forked.is_empty();
         if report.removed.is_empty() {
             let is_linear = report.holes == 0 && !self.has_forks;

@@ -272,6 +272,9 @@ impl Completion {
         if base.commits.held().last == report.last {
             base.commits.note_missing_text(report.missing_text);
             self.set_store_state(base, report.summary, report.holes);
+            if !report.is_pruning {
+                base.commits.end_prune();
+            }
         }
     }
 

@@ -1,6 +1,6 @@
 //! Dates this node's entries so that a replay node's store keeps them (`STO-224`).
 //!
-//! It has no state of its own. No entry is dated below a floor that the store has, or may get from a commit in flight.
+//! It has no state of its own. No entry is dated below a floor that the store has, or may get from a prune that is under way.
 
 use osier_core::{Coverage, Kind, Role, Timestamp};
 
@@ -9,26 +9,43 @@ use crate::{
     topic::{base::Base, commits::near_future, message_clock::is_dated_in_order},
 };
 
-/// The date for each kind of entry that is signed now.
-pub(super) fn dates(base: &Base, cx: &Context<'_>) -> impl Fn(Kind) -> Timestamp + use<> {
-    // The store would reject an entry below a floor that it has yet to report.
-    let floor_max = base.commits.floor_max().unwrap_or_default();
-    let message_time = base.clock.message_time(&base.authority, cx);
-    let of_records = stamp(base, cx.wall).max(floor_max);
-    let of_messages = stamp(base, message_time).max(floor_max);
-    move |kind| {
-        if is_dated_in_order(kind) {
-            of_messages
-        } else {
-            of_records
-        }
-    }
+/// The dates of entries that are signed now.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Dates {
+    of_messages: Timestamp,
+    of_records: Timestamp,
 }
 
-/// No entry is dated earlier, unless the clock is corrected.
-pub(super) fn earliest_date(base: &Base, cx: &Context<'_>) -> Timestamp {
-    let message_time = base.clock.message_time(&base.authority, cx);
-    stamp(base, cx.wall).min(stamp(base, message_time))
+impl Dates {
+    /// The store would reject an entry below a floor that it has yet to report.
+    pub(super) fn for_writing(base: &Base, cx: &Context<'_>) -> Self {
+        let by_clock = Self::by_clock(base, cx);
+        let floor_max = base.commits.floor_max().unwrap_or_default();
+        Self {
+            of_messages: by_clock.of_messages.max(floor_max),
+            of_records: by_clock.of_records.max(floor_max),
+        }
+    }
+
+    /// Ignores the prunes that are under way. Otherwise commits that overlap would hand on a wrong clock's date for good.
+    pub(super) fn by_clock(base: &Base, cx: &Context<'_>) -> Self {
+        Self {
+            of_messages: stamp(base, base.clock.message_time(&base.authority, cx)),
+            of_records: stamp(base, cx.wall),
+        }
+    }
+
+    pub(super) fn of(self, kind: Kind) -> Timestamp {
+        if is_dated_in_order(kind) {
+            self.of_messages
+        } else {
+            self.of_records
+        }
+    }
+
+    pub(super) fn earliest(self) -> Timestamp {
+        self.of_messages.min(self.of_records)
+    }
 }
 
 /// The timestamp for local entries, normally `wall` (`STO-12`). A replay node with a slow clock

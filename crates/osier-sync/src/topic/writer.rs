@@ -108,8 +108,8 @@ pub(super) fn write_own(base: &mut Base, history: &mut History, cx: &mut Context
     if history.holds_writes() || base.authority.is_frozen(cx.me) {
         return;
     }
-    let date = dating::dates(base, cx);
-    let written = base.own.next_commit(cx.secret, date);
+    let dates = dating::Dates::for_writing(base, cx);
+    let written = base.own.next_commit(cx.secret, |kind| dates.of(kind));
     for (command, error) in written.refused {
         cx.reply(command, Err(error));
     }

@@ -352,6 +352,7 @@ impl Harness {
                     missed: false,
                     is_chain_partial: BTreeMap::new(),
                     missing_text: None,
+                    is_pruning: false,
                 };
                 self.input(Input::Durable {
                     batch: commit.batch,

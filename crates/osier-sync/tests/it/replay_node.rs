@@ -20,15 +20,8 @@ impl Harness {
     }
 }
 
-/// `STO-12`: a replay node rejects entries below its floor, and tells the writer if the entry is
-/// local.
-#[test]
-fn a_write_below_the_floor_is_refused() {
-    let mut harness = Harness::open(2, 1, Role::Replay);
-    harness.add_neighbor();
-    harness.publish(b"too old".to_vec());
-    let commit = harness.take_commits().pop().expect("it is to be written");
-    let report = TopicReport {
+fn empty_report(harness: &Harness) -> TopicReport {
+    TopicReport {
         topic: harness.topic,
         appended: Vec::new(),
         unreported: Vec::new(),
@@ -43,7 +36,19 @@ fn a_write_below_the_floor_is_refused() {
         missed: false,
         is_chain_partial: BTreeMap::new(),
         missing_text: None,
-    };
+        is_pruning: false,
+    }
+}
+
+/// `STO-12`: a replay node rejects entries below its floor, and tells the writer if the entry is
+/// local.
+#[test]
+fn a_write_below_the_floor_is_refused() {
+    let mut harness = Harness::open(2, 1, Role::Replay);
+    harness.add_neighbor();
+    harness.publish(b"too old".to_vec());
+    let commit = harness.take_commits().pop().expect("it is to be written");
+    let report = empty_report(&harness);
     harness.input(Input::Durable {
         batch: commit.batch,
         result: Ok(vec![report]),
@@ -84,6 +89,43 @@ fn a_local_entry_is_stamped_after_the_entries_in_flight() {
     assert_eq!(times, [ahead, ahead + 1]);
 }
 
+/// `STO-224`: the steps of a long prune raise the floor before the engine hears of it.
+#[test]
+fn a_clock_that_is_set_back_counts_only_after_the_prune() {
+    for has_ended in [false, true] {
+        let mut harness = Harness::open(2, 1, Role::Replay);
+        let (right_ms, wrong_ms) = (harness.wall_ms, harness.wall_ms + 86_400_000);
+        harness.wall_ms = wrong_ms;
+        let entry = Chain::in_topic(9, harness.topic).at(1).next(b"old");
+        harness.receive_gossip(9, Gossip::Live(entry.to_wire()));
+        let commit = harness.take_commits().pop().expect("it is to be written");
+        let floor_max = commit.unreplicated.expect("it prunes").floor_max;
+        assert_eq!(floor_max.as_millis(), wrong_ms);
+        let report = TopicReport {
+            is_pruning: true,
+            ..empty_report(&harness)
+        };
+        harness.input(Input::Durable {
+            batch: commit.batch,
+            result: Ok(vec![report]),
+        });
+        harness.input(Input::Pruned(PruneReport {
+            topic: harness.topic,
+            summary: Summary::empty(),
+            last: Lsn::START,
+            holes: 0,
+            missing_text: osier_session::MissingText::default(),
+            is_pruning: !has_ended,
+        }));
+
+        harness.wall_ms = right_ms;
+        harness.publish(b"own".to_vec());
+        let commit = harness.take_commits().pop().expect("it is to be written");
+        let expected_ms = if has_ended { right_ms } else { wrong_ms };
+        assert_eq!(commit.entries[0].header().time().as_millis(), expected_ms);
+    }
+}
+
 /// A replay node's reported state tracks pruning after a commit (`CMP-213`). Reports about a
 /// previous log are ignored.
 #[test]
@@ -102,6 +144,7 @@ fn coverage_follows_pruning_after_a_commit() {
         },
         last: Lsn::new(harness.lsn + 1),
         holes: 0,
+        is_pruning: false,
     };
     let told = |harness: &mut Harness, report| {
         harness.input(Input::Pruned(report));

@@ -145,7 +145,7 @@ impl History {
             live,
             origin,
             issued: cx.wall,
-            floor_max: unreplicated.map(|own| own.next_date),
+            floor_max: unreplicated.map(|own| own.floor_max),
             links: entries
                 .iter()
                 .map(|entry| ChainLink {

@@ -9,18 +9,21 @@ use osier_session::{Keep, Unreplicated};
 use crate::{
     context::Context,
     limit::{OUTBOX_ENTRIES_MAX, UNREPLICATED_EXTRA_MAX},
-    topic::{base::Base, dating::earliest_date, history::History, peers::peer::Peer},
+    topic::{base::Base, dating::Dates, history::History, peers::peer::Peer},
 };
 
 impl History {
-    /// The local entries that must not be pruned. `None` if any may be.
+    /// The local entries that must not be pruned. `None` unless this node prunes. Call it after `Commits::note_dates`, or
+    /// the floor stays below the entries of the commit.
     pub(super) fn unreplicated(&self, base: &Base, cx: &Context<'_>) -> Option<Unreplicated> {
-        let is_spared = base.role() == Role::Replay
-            && (excess_entries(base) <= UNREPLICATED_EXTRA_MAX || base.awaits_archive());
-        is_spared.then(|| Unreplicated {
+        if base.role() != Role::Replay || base.mode.light().is_some() {
+            return None;
+        }
+        let is_spared = excess_entries(base) <= UNREPLICATED_EXTRA_MAX || base.awaits_archive();
+        Some(Unreplicated {
             author: base.me,
-            from: self.outbox_start(base),
-            next_date: earliest_date(base, cx),
+            from: is_spared.then(|| self.outbox_start(base)),
+            floor_max: Dates::by_clock(base, cx).earliest(),
         })
     }
 
