@@ -293,11 +293,13 @@ mod tests {
         // This commit arrives while the prune is in progress.
         let outcomes = writer.write(&[commit(2, vec![chain.next(b"y")])]).unwrap();
         assert_eq!(outcomes[0][0].summary.set.count(), after_one + 1);
+        assert!(outcomes[0][0].is_pruning);
         let mut last = None;
         while writer.needs_maintenance() {
             last = writer.maintain().or(last);
         }
         let last = last.unwrap();
+        assert!(!last.is_pruning);
         assert_eq!(last.summary.set.count(), 10);
         assert_eq!(last.summary, store.snapshot(topic()).unwrap().summary());
         assert_eq!(last.last, Lsn::new(entries + 1));
