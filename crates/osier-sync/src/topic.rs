@@ -394,7 +394,7 @@ impl Topic {
             );
         } else {
             respond::on_question(
-                &self.base,
+                &mut self.base,
                 &mut self.completion,
                 &mut self.subscribers,
                 ask,

@@ -32,6 +32,39 @@ fn the_seeds_that_once_failed_pass() {
     assert!(failures.is_empty(), "{failures:#?}");
 }
 
+/// `STO-215`: the ticket names a light node, and the archive is backed up just after it has learnt that role.
+#[test]
+fn a_role_reaches_the_backup_that_has_its_member() {
+    let seed = 374_019;
+    let shrunk = Knobs {
+        lie: 0,
+        asymmetric: 0,
+        gossip_double_pct: 0,
+        late: 0,
+        lights: 1,
+        visits: 0,
+        ring: 30,
+        spares: 0,
+        writes: 8,
+        burst: 3,
+        delay_ms: 10,
+        bandwidth_kib: 0,
+        window_kib: 256,
+        disk_ms: 1,
+        report_ms: 0,
+        drift_ppm: 0,
+        wall_skew_s: 0,
+        fault_s: 10,
+        timelines: 0,
+        retractions: 0,
+        counts: 0,
+        windows: 0,
+        ..Knobs::draw(seed)
+    };
+    let (failures, _) = run([(seed, shrunk)].into_iter());
+    assert!(failures.is_empty(), "{failures:#?}");
+}
+
 #[test]
 fn the_program_runs_seeds() {
     let output = Command::new(env!("CARGO_BIN_EXE_sim"))

@@ -8,7 +8,7 @@ mod swarm;
 
 use std::collections::VecDeque;
 
-use osier_core::{Instant, NodeId, Role, Ticket, TopicId, TopicKeys};
+use osier_core::{Instant, NodeId, Role, Ticket, Timestamp, TopicId, TopicKeys};
 use osier_policy::Rule;
 use osier_session::{Demand, Keep};
 use osier_status::SyncEvent;
@@ -173,6 +173,13 @@ impl Base {
     /// Whether sessions may start.
     pub(super) const fn is_running(&self) -> bool {
         matches!(self.stage, Stage::Running)
+    }
+
+    /// Whether the disk names it: in the ticket, or as a peer that was reached.
+    pub(super) fn is_stored_member(&self, node: NodeId) -> bool {
+        let reached = self.peers.get(&node).map(Peer::reached_saved);
+        reached > Some(Timestamp::default())
+            || self.ticket().bootstrap().any(|(listed, _)| listed == node)
     }
 
     pub(super) const fn keep(&self) -> Option<Keep> {

@@ -188,7 +188,9 @@ impl Inbound {
             peers,
             upload_max: replay::upload_max(base, client),
         }));
-        completion.history.remember_role(base, client, hello.role);
+        completion
+            .history
+            .remember_role(base, client, hello.role, cx);
         links::connected(base, &mut completion.history, client, cx);
         completion.on_session_summary(base, client, hello.summary, cx.wall, cx);
     }

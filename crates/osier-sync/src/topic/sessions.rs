@@ -282,7 +282,7 @@ fn session_granted(
             completion.record_claim(base, provider, Claim::all(cx.now, snapshot), cx);
         }
     }
-    completion.history.remember_role(base, provider, role);
+    completion.history.remember_role(base, provider, role, cx);
     links::connected(base, &mut completion.history, provider, cx);
     completion.on_session_summary(base, provider, snapshot, opened, cx);
     extend_deadline(base, provider, cx);
@@ -465,7 +465,7 @@ fn client_ended(
     {
         completion
             .history
-            .remember_role(base, provider, Role::Replay);
+            .remember_role(base, provider, Role::Replay, cx);
     }
     let last_batch = base.commits.batches_with_entries().next_back();
     if let Some(last) = last_batch

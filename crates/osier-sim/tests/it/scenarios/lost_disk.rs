@@ -116,6 +116,33 @@ fn a_crash_right_after_a_restore_needs_no_declaration() {
     }
 }
 
+/// `STO-215`: a write takes the new member's address to disk before the ledger is due.
+#[test]
+fn a_backup_that_knows_a_visitor_knows_that_it_keeps_little() {
+    let (member, visitor) = (1, 2);
+    let specs = vec![NodeSpec::archive(), NodeSpec::peer(), NodeSpec::replay(5)];
+    let mut world = joined_through(&[OWNER], specs);
+    world.start(OWNER);
+    world.start(member);
+    world.publish(OWNER, 0, 1);
+    world.run_for(20 * SEC);
+    world.start(visitor);
+    world.run_for(500 * MS);
+    world.publish(OWNER, 0, 1);
+    world.run_for(500 * MS);
+    world.act(&Action::BackUp { node: OWNER });
+    world.retire(visitor);
+    world.publish(OWNER, 0, 1);
+    world.run_for(20 * SEC);
+
+    world.stop(OWNER);
+    world.roll_back(OWNER);
+    world.start(OWNER);
+    world.run_for(120 * SEC);
+    assert_eq!(next_step(&world, OWNER), None);
+    assert!(is_complete(&world, OWNER));
+}
+
 /// The copy was taken before the restored disk was first started, so it still records the loss.
 #[test]
 fn a_rollback_to_a_restored_disk_needs_another_declaration() {

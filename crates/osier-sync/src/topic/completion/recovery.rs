@@ -72,11 +72,8 @@ impl Completion {
         // Any member may hold the only other copy of a lost entry. An untrusted node that is known
         // only from another peer's list does not count: it may not exist, and would hold up the
         // recovery.
-        let is_member = |node: &NodeId| {
-            let peer = &base.peers[node];
-            let is_in_ticket = base.ticket().bootstrap().any(|(listed, _)| listed == *node);
-            peer.is_reached() || peer.reached_saved() > Timestamp::default() || is_in_ticket
-        };
+        let is_member =
+            |node: &NodeId| base.peers[node].is_reached() || base.is_stored_member(*node);
         let unmet: Vec<NodeId> = base
             .peers
             .recent(&base.authority)

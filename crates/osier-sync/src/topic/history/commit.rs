@@ -63,6 +63,23 @@ impl History {
         Some(Note::Completeness(self.completeness))
     }
 
+    /// Whether the stored ledger would be misread beside these entries and notes.
+    fn needs_ledger(&self, base: &Base, entries: &[Verified<Entry>], notes: &[Note]) -> bool {
+        let mut peers = notes.iter().filter_map(|note| match note {
+            Note::Peer(peer) => Some(peer.node),
+            _ => None,
+        });
+        // The disk must know which run has written each entry (`CMP-221`).
+        // And a complete store that knows an archive but has no ledger would pass for one of 0.1.0.
+        let names_archive = self.completeness.has_everything
+            && peers.clone().any(|node| base.authority.is_archive(node));
+        let begins_run = (!entries.is_empty() || names_archive) && !self.ledger.is_run_stored();
+        // A recovery would wait for a replay node whose role is not stored (`STO-215`).
+        let lacks_role =
+            self.ledger_file.is_urgent && peers.any(|node| self.ledger.is_replay_node(node));
+        begins_run || lacks_role
+    }
+
     /// Emits [`Output::Commit`]. Unsaved peer records ride along, which saves a disk sync.
     pub(crate) fn commit(
         &mut self,
@@ -106,15 +123,12 @@ impl History {
                 notes.extend(self.completeness_due());
             }
         }
-        // The disk must know which run has written each entry (`CMP-221`).
-        // And a complete store that knows an archive but has no ledger would pass for one of 0.1.0.
-        let is_archive =
-            |note: &Note| matches!(note, Note::Peer(peer) if base.authority.is_archive(peer.node));
-        let names_archive = self.completeness.has_everything && notes.iter().any(is_archive);
-        let begins_run = (!entries.is_empty() || names_archive) && !self.ledger.is_run_stored();
         let reuses_position = matches!(origin, Origin::Own(..)) && self.make_pending(&entries);
         let mut ledger = None;
-        if begins_run || reuses_position || matches!(origin, Origin::Ledger) {
+        if reuses_position
+            || matches!(origin, Origin::Ledger)
+            || self.needs_ledger(base, &entries, &notes)
+        {
             let (ledger_notes, write) = self.ledger.to_notes();
             notes.extend(ledger_notes);
             ledger = Some(write);

@@ -17,7 +17,7 @@ pub(crate) struct LedgerFile {
     saved: Option<Instant>,
     pub(super) is_stale: bool,
     /// Whether it lacks something that must not wait for the next regular write.
-    is_urgent: bool,
+    pub(super) is_urgent: bool,
     /// When to decide whether to write it.
     pub(super) due: Option<Instant>,
 }

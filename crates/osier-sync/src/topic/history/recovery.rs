@@ -80,14 +80,25 @@ impl History {
     }
 
     /// An archive stores which members are replay nodes, to know that after a rollback.
-    pub(crate) fn remember_role(&mut self, base: &Base, member: NodeId, role: Role) {
+    pub(crate) fn remember_role(
+        &mut self,
+        base: &mut Base,
+        member: NodeId,
+        role: Role,
+        cx: &mut Context<'_>,
+    ) {
         let is_replay_node = role == Role::Replay;
-        if base.acts_as_archive() && self.ledger.is_replay_node(member) != is_replay_node {
-            // A backup that has the member must have its role too.
+        if !base.acts_as_archive() || self.ledger.is_replay_node(member) == is_replay_node {
+            return;
+        }
+        let is_known = |node: &NodeId| base.peers.contains(node);
+        self.ledger
+            .set_replay_node(member, is_replay_node, is_known);
+        // A backup that has the member must have its role too.
+        if base.is_stored_member(member) {
+            self.save_ledger(base, cx);
+        } else {
             self.ledger_file.hurry();
-            let is_known = |node: &NodeId| base.peers.contains(node);
-            self.ledger
-                .set_replay_node(member, is_replay_node, is_known);
         }
     }
 

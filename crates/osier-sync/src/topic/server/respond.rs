@@ -20,7 +20,7 @@ use crate::{
 };
 
 pub(crate) fn on_question(
-    base: &Base,
+    base: &mut Base,
     completion: &mut Completion,
     subscribers: &mut Subscribers,
     ask: AskId,
@@ -39,7 +39,9 @@ pub(crate) fn on_question(
     }
     // It was a replica before, or has been a neighbour in the swarm.
     if side == Side::Refresher && base.peers.contains(&client) {
-        completion.history.remember_role(base, client, Role::Replay);
+        completion
+            .history
+            .remember_role(base, client, Role::Replay, cx);
     }
     let key = cx.serve(side, asker(base, client));
     if side == Side::StandbyProvider {
