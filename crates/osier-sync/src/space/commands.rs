@@ -503,14 +503,23 @@ impl Commands {
         }
         command.sent = None;
         let retry_at = cx.now.after(Duration::from_millis(limit::ROSTER_RETRY_MS));
-        // The server may be busy with the earlier copy, so this refusal leaves the doubt.
-        if command.is_repeated && *refusal == Refusal::Busy {
-            command.not_before = retry_at;
-            return;
-        }
-        // A server that has lost records, or cannot use its store, may have recorded the earlier copy.
-        if command.is_repeated && matches!(refusal, Refusal::Incomplete | Refusal::Storage) {
-            return self.finish(Err(RosterError::Unanswered.into()), cx);
+        // These refusals are about the server, and say nothing of the earlier copy.
+        if command.is_repeated {
+            let is_request = matches!(command.signed, Some(Submission::Request(_)));
+            match refusal {
+                // A term is signed again for the roster that has come with this refusal.
+                Refusal::NotSequencer(_) if !is_request => {}
+                // It may be busy with that copy, or have a dropped record of it that its successor carries over.
+                Refusal::Busy | Refusal::NotSequencer(_) => {
+                    command.not_before = retry_at;
+                    return;
+                }
+                // Its record may be among the lost ones, or on the other branch.
+                Refusal::Incomplete | Refusal::Storage | Refusal::Forked => {
+                    return self.finish(Err(RosterError::Unanswered.into()), cx);
+                }
+                _ => {}
+            }
         }
         command.signed = None;
         command.is_in_doubt = false;
@@ -634,11 +643,12 @@ mod tests {
     use std::{assert_matches, collections::BTreeMap};
 
     use super::*;
-    use crate::{Output, fixture::Fixture};
+    use crate::{
+        Output,
+        fixture::{Fixture, OWNER, founded, node},
+    };
 
-    #[test]
-    fn a_command_that_was_never_sent_expires_with_the_cause() {
-        let mut fixture = Fixture::closed();
+    fn queued(fixture: &mut Fixture) -> (SpaceBase, Commands) {
         let base = SpaceBase::new(fixture.setup.ticket.clone(), None);
         let mut commands = Commands::default();
         commands.queue(
@@ -650,6 +660,49 @@ mod tests {
                 topics: &mut BTreeMap::new(),
             },
         );
+        (base, commands)
+    }
+
+    /// `CLO-13`.
+    #[test]
+    fn a_refusal_that_is_about_the_server_leaves_a_repeated_request_in_doubt() {
+        for refusal in [
+            Refusal::Busy,
+            Refusal::NotSequencer(node(OWNER)),
+            Refusal::Incomplete,
+            Refusal::Storage,
+            Refusal::Forked,
+        ] {
+            let mut fixture = Fixture::closed();
+            let (base, mut commands) = queued(&mut fixture);
+            let to = Submitter {
+                stream: None,
+                id: 2,
+            };
+            let command = &mut commands.queue[0];
+            command.signed = command.what.sign(Some(&founded()), &fixture.cx()).unwrap();
+            command.sent = Some(to);
+            command.is_in_doubt = true;
+            command.is_repeated = true;
+
+            commands.on_refused(&base, to, &refusal, &mut fixture.cx());
+            fixture.now.at = fixture.now.at.after(limit::ROSTER_COMMAND_WAIT);
+            commands.expire_first(None, &mut fixture.cx());
+            assert_matches!(
+                &fixture.take_outputs()[..],
+                [Output::Reply {
+                    result: Err(CommandError::Roster(RosterError::Unanswered)),
+                    ..
+                }],
+                "{refusal:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_command_that_was_never_sent_expires_with_the_cause() {
+        let mut fixture = Fixture::closed();
+        let (_, mut commands) = queued(&mut fixture);
         assert!(commands.expire_first(None, &mut fixture.cx()).is_none());
         fixture.now.at = fixture.now.at.after(limit::ROSTER_COMMAND_WAIT);
         assert!(
