@@ -153,6 +153,7 @@ fn apply<'b>(
             && topic.tables.head(topic.no, id)?.is_some()
         {
             topic.author(*id)?;
+            revoke::forget_cut_fork(topic, *id)?;
         }
     }
     let mut report = commit::insert(topic, &permitted)?;

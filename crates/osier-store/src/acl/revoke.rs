@@ -149,6 +149,27 @@ pub(crate) fn rebuild_author(
     Ok(true)
 }
 
+/// A plain cut ends a fork. A ring may have pruned the entries that tell the branches apart, so it drops the older tips as
+/// it drops those before gaps (`STO-222`).
+pub(super) fn forget_cut_fork(topic: &mut TopicTxn<'_, '_>, id: NodeId) -> Result<()> {
+    let no = topic.no;
+    let (author, tables) = topic.author(id)?;
+    if author.row.fork.is_none() || !access::cut(tables, no, &id)?.is_some_and(|cut| cut.is_plain())
+    {
+        return Ok(());
+    }
+    let mut previous = None;
+    for row in tables.chain(no, author.row.number, 0..=u64::MAX)? {
+        let seq = row?.0;
+        // The rest of the chain has yet to show which of the two counts.
+        if previous.replace(seq) == Some(seq) {
+            return Ok(());
+        }
+    }
+    author.forget_fork();
+    fork::set(tables, no, &id, false)
+}
+
 /// Links to removed entries become holes, as on a node that never had them (`STO-202`).
 fn open_holes(topic: &mut TopicTxn<'_, '_>, removed: &BTreeSet<EntryHash>) -> Result<()> {
     let mut missing = Missing::default();

@@ -158,6 +158,11 @@ impl Author {
         self.row.dropped_seq = self.row.dropped_seq.max(seq.get());
     }
 
+    pub(crate) const fn forget_fork(&mut self) {
+        self.changed = true;
+        self.row.fork = None;
+    }
+
     pub(crate) fn record_fork(&mut self, fork: Fork) {
         self.changed = true;
         self.row.fork = Some(fork);

@@ -263,6 +263,29 @@ fn a_pruned_entry_that_comes_back_with_its_revocation_stays_out() {
     assert_eq!(held(&store, &entries), [false; 40]);
 }
 
+/// `STO-222`.
+#[test]
+fn a_replay_node_drops_a_revoked_branch_whose_start_it_has_pruned() {
+    let mut owner = Owner::default();
+    let mut kept = Chain::new(1);
+    let mut entries = vec![owner.grant(1), kept.next(b"common")];
+    let mut cut_off = kept.clone();
+    entries.extend([cut_off.next(b"branch"), cut_off.next(b"its tip")]);
+    entries.extend((0..40).map(|n| kept.next(&[n])));
+    let revocation = owner.revoke(1, entries.last());
+    let states = [Retention::All, Retention::Newest { entries: 2 }].map(|retention| {
+        let store = granted(retention);
+        commit(&store, &entries);
+        store.prune(topic(), u64::MAX / 2, None).unwrap();
+        assert_eq!(held(&store, &entries[3..4]), [true]);
+        let committed = commit(&store, std::slice::from_ref(&revocation));
+        assert_eq!(held(&store, &entries[3..4]), [false]);
+        assert_eq!(store.forks(topic()).unwrap(), Forks::default());
+        committed.summary.state
+    });
+    assert_eq!(states[0], states[1]);
+}
+
 /// The oracle for the permitted entries.
 fn valid(all: &[Verified<Entry>]) -> Vec<Verified<Entry>> {
     let mut words: BTreeMap<NodeId, ((Seq, EntryHash), osier_core::WriteAccess)> = BTreeMap::new();
